@@ -19,9 +19,10 @@ use raftscope::replay::range::LogMoment;
 use raftscope::replay::{self, Replay};
 use raftscope::types::{JobKey, suggest};
 
-use super::mistake::OperandMistake;
 use super::operands::Operands;
 use crate::cli::args::paths::one_path;
+use crate::cli::error::CommandError;
+use crate::cli::error::OperandError;
 
 #[derive(Args, Debug, Default)]
 pub struct NamespaceFlag {
@@ -50,7 +51,7 @@ pub struct AskFlags {
 pub struct AskedName {
     pub text: String,
     /// What to say if nothing has the name, where it looks like a misplaced path, moment or filter.
-    mistake: Option<OperandMistake>,
+    mistake: Option<OperandError>,
     /// True if the command selects only jobs.
     pub(super) is_job: bool,
     roster: OnceCell<JobRoster>,
@@ -63,27 +64,28 @@ pub struct AskedId {
     /// What to say if it is no such ID either.
     complaint: String,
     /// This is set if the name also looks like a misplaced moment.
-    mistake: Option<OperandMistake>,
+    mistake: Option<OperandError>,
 }
 
 impl AskedId {
     /// Returns the error for a name that is no such ID either.
-    pub fn refusal(&self) -> Error {
+    pub fn refusal(&self) -> CommandError {
         match &self.mistake {
             Some(mistake) => mistake.clone().into(),
-            None => Error::Usage(self.complaint.clone()),
+            None => CommandError::usage(self.complaint.clone()),
         }
     }
 }
 
 impl AskedName {
-    pub fn new(command: &str, name: &Path) -> Result<Self, Error> {
-        let text = name.to_str().ok_or_else(|| Error::Usage(format!("{command}: {} is not text", name.display())))?;
+    pub fn new(command: &str, name: &Path) -> Result<Self, CommandError> {
+        let text =
+            name.to_str().ok_or_else(|| CommandError::usage(format!("{command}: {} is not text", name.display())))?;
         Ok(AskedName { text: text.to_owned(), mistake: None, is_job: false, roster: OnceCell::new() })
     }
 
     /// Limits the lookup to jobs. `mistake` is the error for a name that is not the whole name of a job.
-    pub fn of_job(self, mistake: Option<OperandMistake>) -> Self {
+    pub fn of_job(self, mistake: Option<OperandError>) -> Self {
         AskedName { mistake: self.mistake.or(mistake), is_job: true, ..self }
     }
 
@@ -93,16 +95,15 @@ impl AskedName {
     }
 
     /// Takes the name for an ID, if it can be one and `error` only says that no object has the name.
-    pub(super) fn as_id(&self, error: &Error) -> Option<AskedId> {
-        let mistake = match error {
-            Error::Usage(_) => None,
-            Error::Room(cause) => Some(cause.downcast_ref::<OperandMistake>()?.clone()),
-            _ => return None,
-        };
+    pub(super) fn as_id(&self, error: &CommandError) -> Option<AskedId> {
+        if !matches!(error.cause, Error::Usage(_)) {
+            return None;
+        }
+        let mistake = if error.mistake.is_some() { self.mistake.clone() } else { None };
         Some(AskedId { prefix: IdPrefix::parse(&self.text)?, complaint: error.to_string(), mistake })
     }
 
-    pub(super) fn find_in_log(&self, namespace: Option<&str>, replay: &Replay) -> Result<Subject, Error> {
+    pub(super) fn find_in_log(&self, namespace: Option<&str>, replay: &Replay) -> Result<Subject, CommandError> {
         if !self.is_job {
             return self.confirm(subject::find(&self.text, namespace, Haystack::Log(replay)));
         }
@@ -112,7 +113,7 @@ impl AskedName {
         match self.mistake_in(&found) {
             Some(mistake) if self.can_be_mistyped_job() => Err(self.with_hint(mistake, namespace, roster).into()),
             Some(mistake) => Err(mistake.into()),
-            None => found,
+            None => Ok(found?),
         }
     }
 
@@ -123,7 +124,7 @@ impl AskedName {
     }
 
     /// Adds the jobs with a similar name to a mistake.
-    fn with_hint(&self, mistake: OperandMistake, namespace: Option<&str>, roster: &JobRoster) -> OperandMistake {
+    fn with_hint(&self, mistake: OperandError, namespace: Option<&str>, roster: &JobRoster) -> OperandError {
         const LISTED: usize = 5;
         let is_in_scope = |job: &&JobKey| namespace.is_none_or(|wanted| wanted == "*" || *job.namespace == *wanted);
         let jobs = roster.submitted.iter().filter(is_in_scope);
@@ -135,33 +136,36 @@ impl AskedName {
         }
         match similar[..] {
             [] => mistake,
-            [only] => mistake.suggesting(&self.text, job_name(only)),
+            [only] => mistake.suggesting_job(&self.text, job_name(only)),
             _ => {
                 let names: Vec<_> = similar.into_iter().map(unambiguous_name).collect();
-                mistake.with_advice(format!("give one of {}", first_of(&names, LISTED)))
+                mistake.with_hint(format!("give one of {}", first_of(&names, LISTED)))
             }
         }
     }
 
-    pub(super) fn find_in_ledger(&self, namespace: Option<&str>, ledger: &LedgerFile) -> Result<Subject, Error> {
+    pub(super) fn find_in_ledger(&self, namespace: Option<&str>, ledger: &LedgerFile) -> Result<Subject, CommandError> {
         if !self.is_job {
             return self.confirm(ledger.find(&self.text, namespace));
         }
         let found = ledger.look_up_job(&self.text, namespace)?.job.map(Subject::Job);
-        let Some(mistake) = self.mistake_in(&found) else { return found };
-        Err(Error::from(match found {
-            Ok(Subject::Job(job)) if self.can_be_mistyped_job() => mistake.suggesting(&self.text, job_name(&job)),
-            Err(error) if self.can_be_mistyped_job() => mistake.with_advice(error.to_string()),
+        let Some(mistake) = self.mistake_in(&found) else { return Ok(found?) };
+        Err(CommandError::from(match found {
+            Ok(Subject::Job(job)) if self.can_be_mistyped_job() => mistake.suggesting_job(&self.text, job_name(&job)),
+            Err(error) if self.can_be_mistyped_job() => mistake.with_hint(error.to_string()),
             _ => mistake,
         }))
     }
 
-    fn confirm(&self, found: Result<Subject, Error>) -> Result<Subject, Error> {
-        self.mistake_in(&found).map_or(found, |mistake| Err(mistake.into()))
+    fn confirm(&self, found: Result<Subject, Error>) -> Result<Subject, CommandError> {
+        match self.mistake_in(&found) {
+            Some(mistake) => Err(mistake.into()),
+            None => Ok(found?),
+        }
     }
 
     /// Returns `None` if the result of a lookup stands, even if it is an error.
-    fn mistake_in(&self, found: &Result<Subject, Error>) -> Option<OperandMistake> {
+    fn mistake_in(&self, found: &Result<Subject, Error>) -> Option<OperandError> {
         const SHORT_ID: usize = 8;
         // `70` is more likely an index than the beginning of an ID.
         let is_meant = match found {
@@ -178,7 +182,7 @@ impl AskedName {
 }
 
 /// Splits `[NAME] [PATH]`.
-pub(super) fn name_and_path(command: &str, operands: &[PathBuf]) -> Result<Operands, Error> {
+pub(super) fn name_and_path(command: &str, operands: &[PathBuf]) -> Result<Operands, CommandError> {
     let operands = name_first(operands);
     let (name, path) = match &operands[..] {
         [only] if !is_path(only) => (only, PathBuf::from(".")),
@@ -218,10 +222,10 @@ pub struct ActFilterFlag {
 }
 
 impl ActFilterFlag {
-    pub fn parse(&self, types: &MessageTypes) -> Result<Filter, Error> {
-        let filter = Filter::parse(self.filter.iter().map(String::as_str), types).map_err(Error::Usage)?;
+    pub fn parse(&self, types: &MessageTypes) -> Result<Filter, CommandError> {
+        let filter = Filter::parse(self.filter.iter().map(String::as_str), types).map_err(CommandError::usage)?;
         if filter.needs_status() {
-            return Err(Error::Usage("--filter: an act has no status; try `raftscope timeline`".into()));
+            return Err(CommandError::usage("--filter: an act has no status; try `raftscope timeline`"));
         }
         Ok(filter)
     }

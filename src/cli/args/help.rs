@@ -1,12 +1,12 @@
 //! Lays out the help. The overview lists the commands by importance, and a command's help shows the options that
 //! matter for it. `raftscope help COMMAND` and the manual pages describe every option.
 
-use std::ffi::OsString;
 use std::fmt::Display;
 
 use clap::builder::PossibleValue;
-use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, Command};
+
+use super::arguments::Arguments;
 
 /// The first group fits on the first screen of a terminal of 80 by 24.
 const GROUPS: [(&str, &[&str]); 3] = [
@@ -60,17 +60,15 @@ enum RareOptions {
     Described,
 }
 
-/// Returns the text for a request that clap has answered with `answer`. `typed` is the command line.
-pub fn text(answer: &clap::Error, command: Command, typed: &[OsString]) -> String {
-    if answer.kind() == ErrorKind::DisplayVersion {
-        return answer.render().to_string();
+/// Returns the help that the arguments ask for.
+pub fn text(arguments: &Arguments, program: &Command) -> String {
+    if arguments.asks_help_command() {
+        return in_full(program.clone(), arguments.line.operands.get(1).map(String::as_str));
     }
-    let Some(subcommand) = typed.iter().skip(1).find_map(|word| command.find_subcommand(word)) else {
-        return overview(command);
-    };
-    let mut before_command = typed.iter().skip(1).take_while(|word| *word != subcommand.get_name());
-    let rare = if before_command.any(|word| word == "help") { RareOptions::Described } else { RareOptions::Omitted };
-    rendered(arranged(subcommand.clone(), &command, rare))
+    match arguments.command(program) {
+        Some(command) => rendered(arranged(command.clone(), program, RareOptions::Omitted)),
+        None => overview(program.clone()),
+    }
 }
 
 /// Prints the examples as they are written. clap would wrap them, and a wrapped command cannot be copied.

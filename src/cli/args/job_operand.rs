@@ -6,12 +6,12 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use raftscope::error::Error;
 
 use super::ask::{self, AskedName};
-use super::mistake::{OperandFlaw, OperandMistake};
 use super::operands::Operands;
 use crate::cli::args::paths::{all_different, one_path};
+use crate::cli::error::CommandError;
+use crate::cli::error::{Mistake, OperandError};
 
 #[derive(Args, Debug)]
 pub struct JobOperands {
@@ -22,7 +22,7 @@ pub struct JobOperands {
 }
 
 /// Splits `[JOB] [PATH]`.
-pub(super) fn job_and_path(command: &str, operands: &[PathBuf]) -> Result<Operands, Error> {
+pub(super) fn job_and_path(command: &str, operands: &[PathBuf]) -> Result<Operands, CommandError> {
     let mistake = match operands {
         [only] if only.exists() => return Ok(Operands::new(None, only.clone())),
         [only] => Some(neither_path_nor_job(only)),
@@ -33,7 +33,7 @@ pub(super) fn job_and_path(command: &str, operands: &[PathBuf]) -> Result<Operan
 }
 
 /// Splits `[JOB] [PATH]...`. An operand that exists is always a path.
-pub(super) fn job_and_servers(command: &str, operands: &[PathBuf]) -> Result<Operands, Error> {
+pub(super) fn job_and_servers(command: &str, operands: &[PathBuf]) -> Result<Operands, CommandError> {
     let can_be_job = |operand: &Path| !operand.exists() && !ask::is_spelled_as_path(operand);
     let (name, paths) = match operands {
         [] | [_] => return job_and_path(command, operands),
@@ -53,9 +53,9 @@ pub(super) fn job_and_servers(command: &str, operands: &[PathBuf]) -> Result<Ope
     Ok(Operands { name, paths: paths.to_vec() })
 }
 
-fn neither_path_nor_job(operand: &Path) -> OperandMistake {
+fn neither_path_nor_job(operand: &Path) -> OperandError {
     let reason = if ask::is_in_closed_dir(operand) { "permission denied" } else { "no such file or directory" };
     let operand = operand.display().to_string();
     let complaint = format!("{operand}: {reason}, and it is not the whole name of exactly one job");
-    OperandMistake { kind: OperandFlaw::Unknown(operand), complaint, advice: None }
+    OperandError { mistake: Mistake::UnknownOperand(operand), message: complaint, hint: None }
 }

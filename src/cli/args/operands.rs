@@ -1,9 +1,7 @@
 //! A command's own operands, which come first, and PATH, which comes last.
 
-use std::ffi::OsString;
 use std::path::PathBuf;
 
-use raftscope::error::Error;
 use raftscope::replay::Replay;
 use raftscope::replay::range::LogMoment;
 use raftscope::types::Index;
@@ -11,6 +9,7 @@ use raftscope::types::Index;
 use super::ask::{self, AskedName};
 use super::job_operand::{job_and_path, job_and_servers};
 use crate::cli::args::paths::one_path;
+use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
 /// The ways in which commands take a name and their evidence.
@@ -42,7 +41,7 @@ impl Operands {
 }
 
 impl OperandForm {
-    pub(super) fn split(self, command: &str, given: &[PathBuf]) -> Result<Operands, Error> {
+    pub(super) fn split(self, command: &str, given: &[PathBuf]) -> Result<Operands, CommandError> {
         match self {
             OperandForm::Path => Ok(Operands::new(None, one_path(command, given)?)),
             OperandForm::Job => job_and_path(command, given),
@@ -57,7 +56,7 @@ impl OperandForm {
     }
 
     /// Returns the name for `--live`. The parser has refused a path and a second operand.
-    pub(super) fn name_in_cluster(self, command: &str, given: &[PathBuf]) -> Result<Option<AskedName>, Error> {
+    pub(super) fn name_in_cluster(self, command: &str, given: &[PathBuf]) -> Result<Option<AskedName>, CommandError> {
         let name = given.first().map(|name| AskedName::new(command, name)).transpose()?;
         let mistake = match (self, name) {
             (OperandForm::Path, Some(_)) => "these options cover every job; leave out JOB".into(),
@@ -68,11 +67,11 @@ impl OperandForm {
             (OperandForm::Job | OperandForm::JobAndServers, Some(name)) => return Ok(Some(name.of_job(None))),
             (_, name) => return Ok(name),
         };
-        Err(Error::Usage(format!("{command}: {mistake}")))
+        Err(CommandError::usage(format!("{command}: {mistake}")))
     }
 }
 
-fn text_and_path(command: &str, given: &[PathBuf]) -> Result<Operands, Error> {
+fn text_and_path(command: &str, given: &[PathBuf]) -> Result<Operands, CommandError> {
     // A pasted text can begin like a path, as in `...0x87, 0xa9`.
     let is_pasted =
         matches!(given, [text, _] if text.to_string_lossy().contains(char::is_whitespace) && !text.exists());
@@ -85,7 +84,11 @@ fn text_and_path(command: &str, given: &[PathBuf]) -> Result<Operands, Error> {
     let (text, path) = match given {
         [text, path] => (text, path.clone()),
         [text] if !text.exists() && !text.has_root() => (text, ".".into()),
-        _ => return Err(Error::Usage(format!("{command}: WHAT is missing; write `raftscope {command} WHAT [PATH]`"))),
+        _ => {
+            return Err(CommandError::usage(format!(
+                "{command}: WHAT is missing; write `raftscope {command} WHAT [PATH]`"
+            )));
+        }
     };
     Ok(Operands::new(Some(AskedName::new(command, text)?), path))
 }
@@ -95,7 +98,7 @@ pub fn split<const N: usize>(
     command: &str,
     given: &[PathBuf],
     names: [&str; N],
-) -> Result<([String; N], PathBuf), Error> {
+) -> Result<([String; N], PathBuf), CommandError> {
     let (own, paths) = split_off(command, given, names)?;
     Ok((own, one_path(command, paths)?))
 }
@@ -105,50 +108,31 @@ pub fn split_off<'g, const N: usize>(
     command: &str,
     given: &'g [PathBuf],
     names: [&str; N],
-) -> Result<([String; N], &'g [PathBuf]), Error> {
+) -> Result<([String; N], &'g [PathBuf]), CommandError> {
     let usage = || format!("write `raftscope {command} {} [PATH]`", names.join(" "));
     let Some((own, paths)) = given.split_at_checked(N) else {
         let missing = names.get(given.len()..).unwrap_or_default().join(" and ");
-        return Err(Error::Usage(format!("{command}: {missing} is missing; {}", usage())));
+        return Err(CommandError::usage(format!("{command}: {missing} is missing; {}", usage())));
     };
     let mut operands = [const { String::new() }; N];
     for ((operand, own), name) in operands.iter_mut().zip(own).zip(names) {
-        let text =
-            own.to_str().ok_or_else(|| Error::Usage(format!("{command}: {name} is not valid text; {}", usage())))?;
+        let text = own
+            .to_str()
+            .ok_or_else(|| CommandError::usage(format!("{command}: {name} is not valid text; {}", usage())))?;
         text.clone_into(operand);
     }
     Ok((operands, paths))
 }
 
-pub fn moment(command: &str, name: &str, text: &str) -> Result<LogMoment, Error> {
-    text.parse().map_err(|error| Error::Usage(format!("{command}: {name}: {error}")))
+pub fn moment(command: &str, name: &str, text: &str) -> Result<LogMoment, CommandError> {
+    text.parse().map_err(|error| CommandError::usage(format!("{command}: {name}: {error}")))
 }
 
 /// The entry that is meant, of those from the replay's base on.
-pub fn resolve(at: LogMoment, replay: &mut Replay, reporter: &Reporter) -> Result<Index, Error> {
+pub fn resolve(at: LogMoment, replay: &mut Replay, reporter: &Reporter) -> Result<Index, CommandError> {
     let entry =
         at.resolve_with_notes(&*replay.evidence.log, replay.base.index().max(Index(1)), replay.last(), reporter);
     let entry = entry.map_err(|error| replay.explain_refusal(at, error))?;
     replay.doubt_gap_after(at, entry)?;
     Ok(entry)
-}
-
-/// Drops the dash of an operand such as `-15m`, which clap would take for options. `15m` means the same.
-pub fn undash_durations(args: &mut [OsString], command: &clap::Command) {
-    let Some(command) = args.iter().skip(1).find_map(|word| command.find_subcommand(word)) else { return };
-    let takes_value = |word: &OsString| {
-        let long = word.to_str().and_then(|word| word.strip_prefix("--"));
-        command.get_arguments().any(|arg| long.is_some() && arg.get_long() == long && arg.get_action().takes_values())
-    };
-    let mut is_value = false;
-    for word in args {
-        if !is_value
-            && let Some(duration) = word.to_str().and_then(|text| text.strip_prefix('-'))
-            && !duration.starts_with('-')
-            && matches!(duration.parse(), Ok(LogMoment::Ago(_)))
-        {
-            *word = duration.into();
-        }
-        is_value = takes_value(word);
-    }
 }

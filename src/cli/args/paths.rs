@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use clap::{Args, CommandFactory};
-use raftscope::error::Error;
 use raftscope::replay::range::LogMoment;
 use raftscope::support::shell::quote;
 
-use super::mistake::{OperandFlaw, OperandMistake};
+use crate::cli::error::CommandError;
+use crate::cli::error::{Mistake, OperandError};
 
 #[derive(Args, Debug)]
 pub struct PathArg {
@@ -26,13 +26,13 @@ impl PathArg {
     }
 
     /// The one path that `command` takes.
-    pub fn one(&self, command: &str) -> Result<PathBuf, Error> {
+    pub fn one(&self, command: &str) -> Result<PathBuf, CommandError> {
         Ok(one_path(command, &self.paths)?)
     }
 }
 
 /// The one path that `command` takes; `.` where none is given.
-pub fn one_path(command: &str, paths: &[PathBuf]) -> Result<PathBuf, OperandMistake> {
+pub fn one_path(command: &str, paths: &[PathBuf]) -> Result<PathBuf, OperandError> {
     let [first, second, ..] = paths else {
         return Ok(paths.first().cloned().unwrap_or_else(|| PathBuf::from(".")));
     };
@@ -60,16 +60,17 @@ pub fn one_path(command: &str, paths: &[PathBuf]) -> Result<PathBuf, OperandMist
     } else {
         (format!("one PATH, but `{a}` and `{b}` are given"), Some("run it once for each".to_owned()))
     };
-    Err(OperandMistake { kind: OperandFlaw::Surplus, complaint: format!("{command} takes {takes}"), advice })
+    Err(OperandError { mistake: Mistake::SurplusOperand, message: format!("{command} takes {takes}"), hint: advice })
 }
 
 /// Checks that no path of several is another one once more.
-pub fn all_different(command: &str, paths: &[PathBuf]) -> Result<(), Error> {
+pub fn all_different(command: &str, paths: &[PathBuf]) -> Result<(), CommandError> {
     let mut known = std::collections::BTreeSet::new();
     match paths.iter().find(|path| !known.insert(path.canonicalize().unwrap_or_else(|_| (*path).clone()))) {
-        Some(path) => {
-            Err(Error::Usage(format!("{} is given twice; {command} takes one PATH for each server", path.display())))
-        }
+        Some(path) => Err(CommandError::usage(format!(
+            "{} is given twice; {command} takes one PATH for each server",
+            path.display()
+        ))),
         None => Ok(()),
     }
 }

@@ -5,7 +5,6 @@ use std::cell::OnceCell;
 use clap::builder::TypedValueParser;
 use clap::{ArgMatches, Args};
 use raftscope::entry::message_type::MessageTypes;
-use raftscope::error::Error;
 use raftscope::ledger::LedgerFile;
 use raftscope::query::filter::{EntryType, Facts, Filter, JobFact, StatusOwner, TOKENLESS_SENDERS};
 use raftscope::query::history::subject::Subject;
@@ -19,6 +18,7 @@ use crate::cli::args::ask::{AskFlags, AskedId, AskedName, NamespaceFlag};
 use crate::cli::args::flags::TypeNames;
 use crate::cli::args::flags::group;
 use crate::cli::args::range::RangeFlags;
+use crate::cli::error::CommandError;
 
 #[derive(Args)]
 #[command(next_help_heading = "Rows")]
@@ -155,7 +155,7 @@ impl Selection {
     }
 
     /// Narrows the rows to the name before PATH, if there is one.
-    pub fn look_up_name(&self, replay: &mut Replay) -> Result<(), Error> {
+    pub fn look_up_name(&self, replay: &mut Replay) -> Result<(), CommandError> {
         let Some(name) = &self.name else { return Ok(()) };
         if self.is_history {
             return Ok(());
@@ -170,7 +170,7 @@ impl Selection {
     }
 
     /// Looks up the name before PATH, the sender, and the names of nodes in the filter.
-    pub(super) fn look_up_in_ledger(&self, ledger: &LedgerFile) -> Result<(), Error> {
+    pub(super) fn look_up_in_ledger(&self, ledger: &LedgerFile) -> Result<(), CommandError> {
         if !self.filter.node_names().is_empty() {
             for node in &ledger.nodes()? {
                 self.filter.learn_subject(node);
@@ -189,7 +189,7 @@ impl Selection {
     }
 
     /// Narrows the rows to what was `found` under a name.
-    fn require(&self, name: &AskedName, found: Result<Subject, Error>) -> Result<(), Error> {
+    fn require(&self, name: &AskedName, found: Result<Subject, CommandError>) -> Result<(), CommandError> {
         if self.takes_ids
             && let Err(error) = &found
             && let Some(id) = name.as_id(error)
@@ -197,7 +197,7 @@ impl Selection {
             self.id.get_or_init(|| id);
             return Ok(());
         }
-        self.filter.require_subject(found?)
+        Ok(self.filter.require_subject(found?)?)
     }
 
     /// Whether the filter matches a row about one job at one entry. `last` is the end of the log.

@@ -1,7 +1,7 @@
 //! clap's errors in one line that says what to type instead.
 
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use clap::error::{ContextKind, ErrorKind};
 use raftscope::entry::message_type::MessageTypes;
@@ -11,17 +11,18 @@ use raftscope::replay::range::LogMoment;
 use raftscope::support::shell::quote;
 use raftscope::types::suggest;
 
+use super::arguments::Arguments;
 use super::guess::{files, words};
 use crate::cli::args::source::live::BACKUP_ADVICE;
 
-/// The line for a usage error. `command` is the whole tree, and `typed` what the user typed.
-pub fn message(error: &clap::Error, command: &clap::Command, typed: &[OsString]) -> String {
-    let subcommand = typed.iter().skip(1).find_map(|word| command.find_subcommand(word));
+/// The line for a usage error. `command` is the whole program.
+pub fn message(error: &clap::Error, command: &clap::Command, arguments: &Arguments) -> String {
+    let subcommand = arguments.command(command);
     let name = subcommand.map_or(command.get_name(), clap::Command::get_name);
     match error.kind() {
         ErrorKind::InvalidSubcommand => no_such_command(&invalid(error, ContextKind::InvalidSubcommand), command),
         ErrorKind::UnknownArgument => {
-            no_such_option(&invalid(error, ContextKind::InvalidArg), command, subcommand, typed)
+            no_such_option(&invalid(error, ContextKind::InvalidArg), command, subcommand, arguments)
         }
         ErrorKind::InvalidValue => bad_value(error),
         ErrorKind::ValueValidation => {
@@ -52,7 +53,7 @@ pub fn message(error: &clap::Error, command: &clap::Command, typed: &[OsString])
             };
             // In `restarts`, --job is an option of --plan.
             if missing == "--plan"
-                && let Some(line) = subcommand.and_then(|own| with_selection("--job", own, typed))
+                && let Some(line) = subcommand.and_then(|own| with_selection("--job", own, &arguments.words))
             {
                 format!("{subject} missing; to select a job, run `{line}`")
             } else {
@@ -60,15 +61,6 @@ pub fn message(error: &clap::Error, command: &clap::Command, typed: &[OsString])
             }
         }
         _ => first_line(error),
-    }
-}
-
-/// The PATH of `raftscope PATH`, or `.` for `raftscope` alone, which clap takes for a wrong and a missing command.
-pub fn lone_path(error: &clap::Error) -> Option<PathBuf> {
-    match error.kind() {
-        ErrorKind::InvalidSubcommand => Some(invalid(error, ContextKind::InvalidSubcommand).into()),
-        ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand | ErrorKind::MissingSubcommand => Some(".".into()),
-        _ => None,
     }
 }
 
@@ -154,7 +146,7 @@ fn no_such_option(
     typed: &str,
     command: &clap::Command,
     subcommand: Option<&clap::Command>,
-    line: &[OsString],
+    arguments: &Arguments,
 ) -> String {
     let longs = |c: &clap::Command| -> Vec<String> {
         c.get_arguments().filter_map(|a| a.get_long()).map(|long| format!("--{long}")).collect()
@@ -167,9 +159,9 @@ fn no_such_option(
     let called = called(command, subcommand);
     if typed == "--live" {
         return format!("--live is an option of {others}, and {called} needs a log or a backup; {BACKUP_ADVICE}");
-    } else if let Some(advice) = files::correct_moment_option(typed, line, command) {
+    } else if let Some(advice) = files::correct_moment_option(typed, &arguments.line, command) {
         hint = format!("; {advice}");
-    } else if let Some(working) = subcommand.and_then(|own| with_selection(typed, own, line)) {
+    } else if let Some(working) = subcommand.and_then(|own| with_selection(typed, own, &arguments.words)) {
         hint = format!("; run `{working}`");
     } else if !others.is_empty() {
         hint = format!("; it is an option of {others}");

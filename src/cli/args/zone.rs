@@ -1,26 +1,24 @@
 //! `--tz` and `RAFTSCOPE_TZ`: the zone of the times that people type and read.
 
 use std::env;
-use std::ffi::OsString;
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use raftscope::error::Error;
 use raftscope::replay::clock;
+
+use crate::cli::error::CommandError;
 
 const VARIABLE: &str = "RAFTSCOPE_TZ";
 
 /// Runs before clap, which needs the zone to parse the values of other options.
-pub fn set(args: &[OsString]) -> Result<(), Error> {
-    let mut words = args.iter().map(|arg| arg.to_string_lossy());
-    let mut given = env::var(VARIABLE).ok().filter(|name| !name.is_empty()).map(|name| (VARIABLE, name));
-    while let Some(word) = words.next() {
-        let name =
-            if word == "--tz" { words.next().map(Into::into) } else { word.strip_prefix("--tz=").map(Into::into) };
-        given = name.map(|name| ("--tz", name)).or(given);
-    }
-    let Some((source, name)) = given else { return Ok(()) };
-    clock::set_zone(parse(name.trim()).map_err(|text| Error::Usage(format!("{source}: {text}")))?);
+pub fn set(option: Option<&str>) -> Result<(), CommandError> {
+    let variable = env::var(VARIABLE).unwrap_or_default();
+    let (source, name) = match option {
+        Some(name) => ("--tz", name),
+        None if variable.is_empty() => return Ok(()),
+        None => (VARIABLE, variable.as_str()),
+    };
+    clock::set_zone(parse(name.trim()).map_err(|text| CommandError::usage(format!("{source}: {text}")))?);
     Ok(())
 }
 

@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use clap::Args;
 use raftscope::cluster::words::counted;
-use raftscope::error::Error;
 use raftscope::query::compare::{
     self, CommitProof, Comparison, ComparisonVerdict, Configuration, Difference, DifferenceKind, Holders,
     ServerSummary, Shared, Standing, Why,
@@ -13,10 +12,12 @@ use raftscope::render::Format;
 use raftscope::replay::rules::RulesName;
 use raftscope::types::Index;
 
+use crate::cli::args::invocation::Invocation;
+use crate::cli::args::invocation::OptionId;
 use crate::cli::args::paths::all_different;
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::options::CommandLine;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
@@ -53,13 +54,13 @@ pub struct CompareCommand {
 }
 
 impl CompareCommand {
-    pub fn run(self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         if self.paths.len() < 2 {
-            return Err(Error::Usage("compare takes two or more PATHs, one for each server".into()));
+            return Err(CommandError::usage("compare takes two or more PATHs, one for each server"));
         }
         all_different("compare", &self.paths)?;
-        let source = EvidenceSource::at_paths(line, &ReplayFlags::default(), self.paths.clone(), reporter)?;
-        line.warn_of_unused(&["verbose"], "on `compare`, which prints all that it knows", reporter);
+        let source = EvidenceSource::at_paths(invocation, &ReplayFlags::default(), self.paths.clone(), reporter)?;
+        invocation.warn_of_unused(&[OptionId::Verbose], "on `compare`, which prints all that it knows", reporter);
         let given = source.open_servers(reporter)?;
         let mut comparison = compare::compare(&given)?;
         let rules = self.rules.rules(reporter);

@@ -2,9 +2,9 @@
 
 use clap::{Args, CommandFactory};
 use clap_complete::Shell;
-use raftscope::error::Error;
 
-use crate::cli::args::source::options::CommandLine;
+use crate::cli::args::invocation::Invocation;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
@@ -24,7 +24,7 @@ pub struct CompletionsCommand {
 }
 
 impl CompletionsCommand {
-    pub fn run(self, _: &CommandLine, _: &Reporter) -> Result<Exit, Error> {
+    pub fn run(self, _: &Invocation, _: &Reporter) -> Result<Exit, CommandError> {
         let mut script = Vec::new();
         clap_complete::generate(self.shell, &mut crate::cli::Cli::command(), "raftscope", &mut script);
         crate::cli::print(&script)

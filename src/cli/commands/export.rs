@@ -3,7 +3,6 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use raftscope::error::Error;
 use raftscope::ledger::owner::{self, LogOwner, OwnerName};
 use raftscope::ledger::record::{self, FindingDelivery};
 use raftscope::ledger::{Ledger, LedgerError, parquet};
@@ -15,13 +14,14 @@ use raftscope::run::auditor::{AuditRequest, Auditor};
 use raftscope::types::Index;
 
 use crate::cli::args::flags::TypeNames;
+use crate::cli::args::invocation::Invocation;
 use crate::cli::args::paths::PathArg;
 use crate::cli::args::range::RangeFlags;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::ledger::judge;
-use crate::cli::args::source::options::CommandLine;
+use crate::cli::error::CommandError;
 use crate::cli::legacy::export::{ExportFormat, ExportFormatFlag, write_csv, write_ndjson};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
@@ -62,12 +62,12 @@ pub struct ExportCommand {
 }
 
 impl ExportCommand {
-    pub fn run(self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         let path = self.path.one("export")?;
         let output = self.output.display();
         let format = self.format.choose(&self.output, self.cluster.is_some() || self.server.is_some())?;
         if format != ExportFormat::Sqlite && self.output.exists() && !self.output.is_dir() {
-            return Err(Error::Usage(format!("-o {output}: this is a file; name a folder")));
+            return Err(CommandError::usage(format!("-o {output}: this is a file; name a folder")));
         }
         let [cluster, server] = owner::hint(&path);
         let server = self.server.clone().or(server);
@@ -76,16 +76,16 @@ impl ExportCommand {
         }
 
         if self.range.get().since.is_some() {
-            return Err(Error::Usage("export always begins with the log; leave --since out".into()));
+            return Err(CommandError::usage("export always begins with the log; leave --since out"));
         }
-        let owner = |id: Option<OwnerName>| -> Result<LogOwner, Error> {
+        let owner = |id: Option<OwnerName>| -> Result<LogOwner, CommandError> {
             let cluster = self.cluster.clone().or(id).or(cluster).ok_or_else(|| unnamed("--cluster"))?;
             Ok(LogOwner { cluster, server: server.ok_or_else(|| unnamed("--server"))? })
         };
-        let mut source = EvidenceSource::at(line, &self.replay, &path, reporter)?;
+        let mut source = EvidenceSource::at(invocation, &self.replay, &path, reporter)?;
         if let Some(file) = source.take_ledger() {
             if format == ExportFormat::Sqlite {
-                return Err(Error::Usage("a ledger is exported whole, as parquet, csv or ndjson".into()));
+                return Err(CommandError::usage("a ledger is exported whole, as parquet, csv or ndjson"));
             }
             let info = file.info()?;
             let all = file.event_span(&Range::default(), ())?;
@@ -96,7 +96,7 @@ impl ExportCommand {
         }
         let replay = source.replay(&Selection::within(self.range.get(), &self.types.0), Purpose::History, reporter)?;
         let Some(mut replay) = replay else {
-            return Err(Error::OutOfEvidence(format!("{}: there is nothing to export", path.display())));
+            return Err(CommandError::out_of_evidence(format!("{}: there is nothing to export", path.display())));
         };
         let evidence = replay.evidence.clone();
         if format == ExportFormat::Sqlite {
@@ -118,10 +118,10 @@ impl ExportCommand {
         &self,
         ledger: &Ledger,
         format: ExportFormat,
-        owner: Result<LogOwner, Error>,
+        owner: Result<LogOwner, CommandError>,
         last: Index,
         reporter: &Reporter,
-    ) -> Result<(), Error> {
+    ) -> Result<(), CommandError> {
         let mut note = format!("exported entries up to {last} to {}", self.output.display());
         match format {
             ExportFormat::Sqlite => ledger.export_with_notes(&self.output, &reporter.for_ledger())?,
@@ -138,10 +138,10 @@ impl ExportCommand {
     }
 }
 
-pub fn cannot_write(path: &Path, source: std::io::Error) -> Error {
+pub fn cannot_write(path: &Path, source: std::io::Error) -> CommandError {
     LedgerError { file: path.display().to_string(), problem: source.into() }.into()
 }
 
-fn unnamed(option: &str) -> Error {
-    Error::Usage(format!("neither the path nor the log says whose log this is; give {option} NAME"))
+fn unnamed(option: &str) -> CommandError {
+    CommandError::usage(format!("neither the path nor the log says whose log this is; give {option} NAME"))
 }

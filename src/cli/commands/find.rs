@@ -24,14 +24,15 @@ use raftscope::support::jq::Program;
 use raftscope::types::{Index, Term, suggest};
 use serde::Serialize;
 
+use crate::cli::args::invocation::Invocation;
 use crate::cli::args::operands;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::SourceRequest;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::json_log::{self, ExcerptFlag};
-use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::partial;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::{self, Reporter};
@@ -96,12 +97,12 @@ pub struct FindCommand {
 }
 
 impl FindCommand {
-    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         let ([code], rest) = operands::split_off("find", &self.operands, ["EXPR"])?;
-        let request = SourceRequest::new(line, &self.replay, rest, OperandForm::Job);
+        let request = SourceRequest::new(invocation, &self.replay, rest, OperandForm::Job);
         let source = request.resolve(&mut self.selection, reporter)?;
         let program =
-            Program::compile(&code, terminal::plain).map_err(|error| Error::Usage(format!("find: {error}")))?;
+            Program::compile(&code, terminal::plain).map_err(|error| CommandError::usage(format!("find: {error}")))?;
         let out = self.output.rows(FIELDS);
         let Some(mut replay) = source.replay(&self.selection, Purpose::History, reporter)? else {
             out.write_all([])?;
@@ -116,7 +117,7 @@ impl FindCommand {
         let redactor = self.output.redactor_for(&[&replay]);
         let mut finder = Finder::new(&program, &bodies, redactor, self.changes).map_err(|name| {
             let hint = suggest::hint(&name, TableName::ALL.iter().map(|table| table.name()));
-            Error::Usage(format!("find: the state has no table `{name}`{hint}"))
+            CommandError::usage(format!("find: the state has no table `{name}`{hint}"))
         })?;
         if let Some(Subject::Job(job)) = self.selection.filter.subject() {
             finder.narrow_to(job.clone());
@@ -141,9 +142,9 @@ impl FindCommand {
         };
         reporter.run(&mut replay, &mut [&mut search])?;
         match search.failed {
-            Some(Error::Jq(text)) => {
+            Some(CommandError { cause: Error::Jq(text), .. }) => {
                 let at = replay.reached.index;
-                return Err(Error::Usage(format!("find: the expression fails after entry {at}: {text}")));
+                return Err(CommandError::usage(format!("find: the expression fails after entry {at}: {text}")));
             }
             Some(error) => return Err(error),
             None => out.write_all(search.hits.iter().take(self.selection.max_rows()))?,
@@ -197,11 +198,11 @@ struct Search<'s> {
     last_state: Index,
     /// The snapshots from which the replay has continued after a hole.
     gap_ends: Vec<Index>,
-    failed: Option<Error>,
+    failed: Option<CommandError>,
 }
 
 impl Search<'_> {
-    fn take(&mut self, at: &EntryRef, by: &str, is_wanted: bool, outputs: Result<Vec<FoundValue>, Error>) {
+    fn take(&mut self, at: &EntryRef, by: &str, is_wanted: bool, outputs: Result<Vec<FoundValue>, CommandError>) {
         match outputs {
             Err(error) => self.failed = Some(error),
             Ok(outputs) if is_wanted => {
@@ -235,7 +236,7 @@ impl Search<'_> {
         let EntryRef { index, term, .. } = *at;
         self.last_state = index;
         if let Err(error) = self.finder.start(state) {
-            self.failed = Some(error);
+            self.failed = Some(error.into());
             return;
         }
         self.senders.base(state);
@@ -243,7 +244,7 @@ impl Search<'_> {
             index > Index(0) && index >= self.from && self.moments.matches_snapshot(state, index, term, self.last);
         if self.changes || is_wanted {
             let outputs = self.finder.try_all(state);
-            self.take(at, "", is_wanted, outputs);
+            self.take(at, "", is_wanted, outputs.map_err(CommandError::from));
         }
     }
 }
@@ -274,7 +275,7 @@ impl Subscriber for Search<'_> {
         let outputs = self.finder.entry(&entry, wanted || self.changes);
         if !outputs.as_ref().is_ok_and(Vec::is_empty) {
             let sender = EntrySender::of_entry(entry, self.bodies, &mut self.senders);
-            self.take(&EntryRef::of(entry.record, self.types), &sender.by, wanted, outputs);
+            self.take(&EntryRef::of(entry.record, self.types), &sender.by, wanted, outputs.map_err(CommandError::from));
         }
     }
 

@@ -1,11 +1,11 @@
 //! `man`: the manual pages, as roff. A terminal gets the same descriptions as plain text.
 
 use clap::{Args, CommandFactory};
-use raftscope::error::Error;
 use raftscope::types::suggest;
 
 use crate::cli::args::help;
-use crate::cli::args::source::options::CommandLine;
+use crate::cli::args::invocation::Invocation;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::{self, Reporter};
 
@@ -25,20 +25,20 @@ pub struct ManCommand {
 }
 
 impl ManCommand {
-    pub fn run(self, _: &CommandLine, _: &Reporter) -> Result<Exit, Error> {
+    pub fn run(self, _: &Invocation, _: &Reporter) -> Result<Exit, CommandError> {
         let mut page = crate::cli::Cli::command();
         page.build();
         if let Some(name) = &self.command {
             let hint = suggest::hint(name, page.get_subcommands().map(clap::Command::get_name));
             let found = page.find_subcommand(name).cloned();
-            page = found.ok_or_else(|| Error::Usage(format!("man: there is no command `{name}`{hint}")))?;
+            page = found.ok_or_else(|| CommandError::usage(format!("man: there is no command `{name}`{hint}")))?;
         }
         if terminal::width().is_some() {
             return crate::cli::print_paged(&help::in_full(crate::cli::Cli::command(), self.command.as_deref()));
         }
         let examples = page.get_before_help().map(examples).unwrap_or_default();
         let mut roff = Vec::new();
-        clap_mangen::Man::new(page).render(&mut roff).map_err(Error::Output)?;
+        clap_mangen::Man::new(page).render(&mut roff).map_err(CommandError::output)?;
         roff.extend_from_slice(examples.as_bytes());
         crate::cli::print(&roff)
     }

@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clap::builder::{PathBufValueParser, Resettable, TypedValueParser};
-use raftscope::error::Error;
 use raftscope::ledger::record::LedgerOptions;
 use raftscope::ledger::{LedgerFile, Retention};
 use raftscope::query::restarts::threshold::Amount;
@@ -14,12 +13,13 @@ use raftscope::replay::rules::RulesName;
 use super::audit::AuditCommand;
 use super::follow::metrics::MetricsFlags;
 use crate::cli::args::flags::TypeNames;
+use crate::cli::args::invocation::Invocation;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::backup::BackupFlag;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::pipe;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::LineOutput;
 use crate::cli::output::terminal::Reporter;
@@ -97,8 +97,8 @@ fn ledger(path: PathBuf) -> Result<PathBuf, String> {
 }
 
 impl RecordCommand {
-    pub fn run(self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
-        let path = server(&self.paths).map_err(|mistake| Error::Usage(format!("record: {mistake}")))?.to_owned();
+    pub fn run(self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
+        let path = server(&self.paths).map_err(|mistake| CommandError::usage(format!("record: {mistake}")))?.to_owned();
         let replay = ReplayFlags {
             backups: self.backups,
             rules: self.rules.into_iter().collect(),
@@ -106,7 +106,7 @@ impl RecordCommand {
             allow_incomplete: self.allow_incomplete,
             ..ReplayFlags::default()
         };
-        let source = EvidenceSource::at(line, &replay, &path, reporter)?;
+        let source = EvidenceSource::at(invocation, &replay, &path, reporter)?;
         let selection = Selection::within(Range::default(), &self.types.0);
         let options = LedgerOptions { keep_specs: self.keep_specs, retention: self.retention };
         let audit = AuditCommand::following(Default::default(), replay, selection, self.output.0);

@@ -1,13 +1,13 @@
 //! `rules`: the switches in which Nomad versions differ.
 
 use clap::Args;
-use raftscope::error::Error;
 use raftscope::fsm::rules::{self, RuleRow};
 use raftscope::render::{Cell, Field, Tone};
 use raftscope::replay::rules::RulesName;
 use raftscope::types::Version;
 
-use crate::cli::args::source::options::CommandLine;
+use crate::cli::args::invocation::Invocation;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
@@ -55,8 +55,9 @@ pub struct RulesCommand {
 }
 
 impl RulesCommand {
-    pub fn run(self, _: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
-        let needs_log = || Error::Usage(format!("`auto` needs a log; name a version, such as {}", Version::NEWEST));
+    pub fn run(self, _: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
+        let needs_log =
+            || CommandError::usage(format!("`auto` needs a log; name a version, such as {}", Version::NEWEST));
         let versions: Option<Vec<_>> = self.versions.iter().map(|name| name.rules(reporter)).collect();
         let versions = versions.ok_or_else(needs_log)?;
         let rows = rules::compare(&versions);

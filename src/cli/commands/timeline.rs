@@ -7,7 +7,6 @@ use clap::Args;
 use raftscope::audit::answer::reconstructed::ReconstructedRanges;
 use raftscope::audit::words::{self, job_name};
 use raftscope::entry::message_type::short;
-use raftscope::error::Error;
 use raftscope::evidence::{Log, Record};
 use raftscope::fsm::row::{Children, GroupSummary};
 use raftscope::fsm::state::State;
@@ -22,6 +21,7 @@ use raftscope::replay::{Purpose, Rebased, Replayed, Subscriber};
 use raftscope::types::{Index, JobKey, Term};
 use serde::Serialize;
 
+use crate::cli::args::invocation::Invocation;
 use crate::cli::args::job_operand::JobOperands;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
@@ -29,7 +29,7 @@ use crate::cli::args::source::SourceRequest;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::json_log::ExcerptFlag;
 use crate::cli::args::source::ledger;
-use crate::cli::args::source::options::CommandLine;
+use crate::cli::error::CommandError;
 use crate::cli::legacy::db::LedgerFlag;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -130,8 +130,8 @@ pub struct TimelineCommand {
 }
 
 impl TimelineCommand {
-    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
-        let request = SourceRequest::new(line, &self.replay, &self.operands.operands, OperandForm::Job);
+    pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
+        let request = SourceRequest::new(invocation, &self.replay, &self.operands.operands, OperandForm::Job);
         let source = request.resolve(&mut self.selection, reporter)?;
         if let Some(ledger) = source.ledger() {
             return self.run_on_ledger(ledger, reporter);
@@ -165,14 +165,19 @@ impl TimelineCommand {
             reporter.note(clause);
         }
         if let Err(no_state) = replay.check_last_state() {
-            return self.print_without_state(&found.rows, no_state, reporter);
+            return self.print_without_state(&found.rows, no_state.into(), reporter);
         }
         self.print(&found.rows)?;
         Ok(self.replay.judge(replay, reporter))
     }
 
     /// Prints the rows of a range that ends before the oldest state. It fails if none of them was reconstructed.
-    fn print_without_state(&self, rows: &[ListedRow], no_state: Error, reporter: &Reporter) -> Result<Exit, Error> {
+    fn print_without_state(
+        &self,
+        rows: &[ListedRow],
+        no_state: CommandError,
+        reporter: &Reporter,
+    ) -> Result<Exit, CommandError> {
         if rows.is_empty() {
             return Err(no_state);
         }
@@ -181,7 +186,7 @@ impl TimelineCommand {
         Ok(if self.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete })
     }
 
-    fn run_on_ledger(&self, file: &LedgerFile, reporter: &Reporter) -> Result<Exit, Error> {
+    fn run_on_ledger(&self, file: &LedgerFile, reporter: &Reporter) -> Result<Exit, CommandError> {
         let Some(counts) = ledger::asked_counts(file, &self.selection, &self.replay, reporter)? else {
             self.print(&[])?;
             return Ok(Exit::Success);
@@ -206,7 +211,7 @@ impl TimelineCommand {
         // A pager must not keep the transaction open, because a writer can be waiting for it.
         drop(counts);
         if let Err(no_state) = has_state {
-            return self.print_without_state(&rows, no_state, reporter);
+            return self.print_without_state(&rows, no_state.into(), reporter);
         }
         self.print(&rows)?;
         let exit = if damage.is_empty() || self.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete };
@@ -227,10 +232,10 @@ impl TimelineCommand {
         Ok(exit)
     }
 
-    fn print(&self, rows: &[ListedRow]) -> Result<(), Error> {
+    fn print(&self, rows: &[ListedRow]) -> Result<(), CommandError> {
         let mut counts = rows.iter().filter_map(|listed| listed.row.view.as_ref()?.children);
         let has_children = counts.any(|children| children != Children::default());
-        self.output.rows(if has_children { FIELDS } else { FIELDS_WITHOUT_CHILDREN }).write_all(rows)
+        Ok(self.output.rows(if has_children { FIELDS } else { FIELDS_WITHOUT_CHILDREN }).write_all(rows)?)
     }
 }
 

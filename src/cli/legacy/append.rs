@@ -9,12 +9,12 @@ use clap::Args;
 use jiff::Timestamp;
 use raftscope::entry::encode;
 use raftscope::entry::message_type::{MAX_NUMBER, MessageTypes};
-use raftscope::error::Error;
 use raftscope::evidence::{Evidence, EvidenceError, Log, LogLayer, LogSink, LogType, Record, Scanned};
 use raftscope::types::{Index, IndexSpan, Position, Term};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
+use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
 const IGNORE_FLAG: u8 = 0x80;
@@ -43,13 +43,13 @@ impl AppendFlag {
         evidence: &mut Evidence,
         types: &MessageTypes,
         reporter: &Reporter,
-    ) -> Result<Vec<String>, Error> {
+    ) -> Result<Vec<String>, CommandError> {
         let mut added = Vec::<AddedEntry>::new();
         let mut phrases = Vec::new();
         for path in &self.append {
             let end = added.last().map_or_else(|| end_of(evidence), |last| Ok(last.position()))?;
-            let entries =
-                read(path, end, types).map_err(|why| Error::Usage(format!("--append {}: {why}", path.display())))?;
+            let entries = read(path, end, types)
+                .map_err(|why| CommandError::usage(format!("--append {}: {why}", path.display())))?;
             if let (Some(first), Some(last)) = (entries.first(), entries.last()) {
                 phrases.push(format!("append {} to {} from {}", first.index, last.index, path.display()));
             }

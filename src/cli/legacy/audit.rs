@@ -6,16 +6,16 @@ use std::time::Duration;
 use clap::Args;
 use raftscope::audit::baseline::AcceptedFindings;
 use raftscope::audit::report::FailOn;
-use raftscope::error::Error;
 use raftscope::run::auditor::AuditAnswer;
 
 use super::baseline::{self, Baseline};
+use crate::cli::args::invocation::Invocation;
 use crate::cli::args::paths::PathArg;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::options::CommandLine;
 use crate::cli::commands::audit::AuditCommand;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
@@ -45,7 +45,7 @@ impl OldAuditFlags {
         selection: &Selection,
         fail_on: FailOn,
         reporter: &Reporter,
-    ) -> Result<(), Error> {
+    ) -> Result<(), CommandError> {
         // An excerpt does not show that the faults of other jobs have ended.
         if let Some(baseline) = &self.baseline
             && answer.scoped_verdict().scope.json_log.excerpt.is_none()
@@ -100,12 +100,12 @@ fn interval(text: &str) -> Result<Duration, String> {
 }
 
 impl WatchCommand {
-    pub fn run(self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         if self.selection.limit.is_some() {
-            return Err(Error::Usage("watch runs until Ctrl-C; leave --limit out".into()));
+            return Err(CommandError::usage("watch runs until Ctrl-C; leave --limit out"));
         }
         let old = OldAuditFlags { baseline: self.baseline, interval: Some(self.interval), ..OldAuditFlags::default() };
-        let source = EvidenceSource::at(line, &self.replay, &self.path.one("watch")?, reporter)?;
+        let source = EvidenceSource::at(invocation, &self.replay, &self.path.one("watch")?, reporter)?;
         AuditCommand::following(old, self.replay, self.selection, self.output).run_on(&source, reporter)
     }
 }

@@ -12,7 +12,6 @@ use raftscope::audit::finding::{Finding, FindingKind, Until};
 use raftscope::audit::report::{AuditReport, FailOn};
 use raftscope::audit::words::job_name;
 use raftscope::cluster::words::first_of;
-use raftscope::error::Error;
 use raftscope::query::filter::JobFact;
 use raftscope::render::text::visible;
 use raftscope::support::encoding::decode_text;
@@ -20,6 +19,7 @@ use raftscope::types::JobKey;
 use serde::{Deserialize, Serialize};
 
 use crate::cli::args::selection::Selection;
+use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
 const SCHEMA_VERSION: u32 = 1;
@@ -157,7 +157,7 @@ pub fn destination(path: &str) -> Result<PathBuf, String> {
     if is_free { Ok(file) } else { Err(format!("{path} exists and is not a baseline; name another file")) }
 }
 
-pub fn write(report: &AuditReport, path: &Path, reporter: &Reporter) -> Result<(), Error> {
+pub fn write(report: &AuditReport, path: &Path, reporter: &Reporter) -> Result<(), CommandError> {
     let findings = report.all_findings().into_iter().map(Fingerprint::of).collect();
     let baseline = Baseline { schema_version: SCHEMA_VERSION, findings };
     let save = || -> std::io::Result<()> {
@@ -169,7 +169,7 @@ pub fn write(report: &AuditReport, path: &Path, reporter: &Reporter) -> Result<(
         draft.persist(&path)?;
         Ok(())
     };
-    save().map_err(|error| Error::Usage(format!("--write-baseline {}: {error}", path.display())))?;
+    save().map_err(|error| CommandError::usage(format!("--write-baseline {}: {error}", path.display())))?;
     reporter.note(format!("findings written to {}: {}", path.display(), baseline.findings.len()));
     Ok(())
 }

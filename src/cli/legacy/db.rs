@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use raftscope::error::Error;
 use raftscope::replay::{Purpose, Replay};
 use raftscope::run::auditor::{AuditRequest, AuditSource, audit};
 
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::EvidenceSource;
+use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
 #[derive(Args, Debug)]
@@ -30,12 +30,12 @@ impl LedgerFlag {
         selection: &Selection,
         purpose: Purpose,
         reporter: &Reporter,
-    ) -> Result<Option<Replay>, Error> {
+    ) -> Result<Option<Replay>, CommandError> {
         let Some(db) = self.db.as_deref() else { return source.replay(selection, purpose, reporter) };
         // A ledger needs the whole history, even if a later snapshot would do for the answer.
         let Some(mut replay) = source.replay(selection, Purpose::History, reporter)? else { return Ok(None) };
         if !replay.altered.is_empty() {
-            return Err(Error::Usage("an altered history cannot be saved; leave --db out".into()));
+            return Err(CommandError::usage("an altered history cannot be saved; leave --db out"));
         }
         let mut request = AuditRequest::new(&selection.filter, &selection.types);
         request.options.db = Some(db);

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use raftscope::entry::message_type::MessageTypes;
-use raftscope::error::Error;
 use raftscope::fsm::state::State;
 use raftscope::query::filter::JobFact;
 use raftscope::query::questions::timeline::{JobView, changed_jobs, differing_jobs};
@@ -14,6 +13,7 @@ use raftscope::types::{Index, JobKey, Term};
 use serde::Serialize;
 
 use crate::cli::args::selection::Selection;
+use crate::cli::error::CommandError;
 
 #[derive(Serialize)]
 pub struct JobApart {
@@ -26,7 +26,7 @@ pub struct JobApart {
 }
 
 /// Both replays must have run. If a job differs, they run again to find out since when.
-pub fn jobs_apart(replays: &mut [Replay; 2], rows: &Selection) -> Result<Vec<JobApart>, Error> {
+pub fn jobs_apart(replays: &mut [Replay; 2], rows: &Selection) -> Result<Vec<JobApart>, CommandError> {
     let differing = differing_jobs(replays[0].state(), replays[1].state());
     if differing.is_empty() {
         return Ok(Vec::new());

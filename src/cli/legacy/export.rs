@@ -10,6 +10,7 @@ use raftscope::ledger::{ExportTable, Ledger, LedgerFile, OutputFile};
 use raftscope::render::csv::CsvRows;
 
 use crate::cli::commands::export::cannot_write;
+use crate::cli::error::CommandError;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum ExportFormat {
@@ -32,10 +33,10 @@ pub struct ExportFormatFlag {
 
 impl ExportFormatFlag {
     /// `has_owner` is true with `--cluster` or `--server`, for which only Parquet has columns.
-    pub fn choose(&self, output: &Path, has_owner: bool) -> Result<ExportFormat, Error> {
+    pub fn choose(&self, output: &Path, has_owner: bool) -> Result<ExportFormat, CommandError> {
         match self.format {
             Some(format) if has_owner && format != ExportFormat::Parquet => {
-                Err(Error::Usage("--cluster and --server need --format parquet".into()))
+                Err(CommandError::usage("--cluster and --server need --format parquet"))
             }
             Some(format) => Ok(format),
             None if !has_owner && names_database(output) => Ok(ExportFormat::Sqlite),
@@ -51,19 +52,19 @@ fn names_database(output: &Path) -> bool {
     }
 }
 
-pub fn write_csv(ledger: &Ledger, dir: &Path) -> Result<(), Error> {
+pub fn write_csv(ledger: &Ledger, dir: &Path) -> Result<(), CommandError> {
     write_tables(ledger, dir, "csv", |table, file| {
         let mut out = CsvRows::new(table.columns.clone(), Box::new(file));
         table.each_row(|json| out.row(json.as_bytes()))?;
-        out.finish()
+        Ok(out.finish()?)
     })
 }
 
-pub fn write_ndjson(ledger: &Ledger, dir: &Path) -> Result<(), Error> {
+pub fn write_ndjson(ledger: &Ledger, dir: &Path) -> Result<(), CommandError> {
     write_tables(ledger, dir, "ndjson", |table, file| {
         let mut out = BufWriter::new(file);
         table.each_row(|json| writeln!(out, "{json}").map_err(Error::Output))?;
-        out.flush().map_err(Error::Output)
+        out.flush().map_err(CommandError::output)
     })
 }
 
@@ -72,15 +73,15 @@ fn write_tables(
     ledger: &Ledger,
     dir: &Path,
     extension: &str,
-    write: impl Fn(&ExportTable<'_>, &File) -> Result<(), Error>,
-) -> Result<(), Error> {
+    write: impl Fn(&ExportTable<'_>, &File) -> Result<(), CommandError>,
+) -> Result<(), CommandError> {
     let mut complete = Vec::new();
     for table in ledger.export_tables()? {
         let path = dir.join(table.name).with_extension(extension);
         let output =
             OutputFile::create(&path, |file| is_export_of(&table, file)).map_err(|e| cannot_write(&path, e))?;
         write(&table, &output.file).map_err(|error| match error {
-            Error::Output(e) => cannot_write(&path, e),
+            CommandError { cause: Error::Output(e), .. } => cannot_write(&path, e),
             other => other,
         })?;
         complete.push((output, path));

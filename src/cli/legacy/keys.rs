@@ -6,7 +6,6 @@ use jiff::Timestamp;
 use raftscope::audit::answer::broken::BrokenCount;
 use raftscope::audit::answer::json::{AnswerJson, FindingJson};
 use raftscope::audit::finding::Finding;
-use raftscope::error::Error;
 use raftscope::evidence::Log;
 use raftscope::evidence::excerpt::Excerpt;
 use raftscope::query::history::why::Explanation;
@@ -16,6 +15,7 @@ use serde::Serialize;
 
 use super::baseline::Fingerprint;
 use super::preview::ReconcilePreview;
+use crate::cli::error::CommandError;
 
 #[derive(Serialize)]
 pub struct AuditDocument<'a> {
@@ -63,7 +63,7 @@ impl<'e> WhyDocument<'e> {
         broken_counts: Vec<BrokenCount>,
         log: &dyn Log,
         at: Index,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self, CommandError> {
         let mut appended_at = None;
         log.entries(at..=at, &mut |record| appended_at = record.appended_at)?;
         Ok(WhyDocument { explanation, appended_at, broken_counts, excerpt: log.facts().excerpt.cloned() })

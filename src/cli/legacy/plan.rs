@@ -2,7 +2,6 @@
 
 use clap::Args;
 use jiff::SignedDuration;
-use raftscope::error::Error;
 use raftscope::fsm::state::State;
 use raftscope::query::restarts::Collector;
 use raftscope::query::restarts::json::SCHEMA_VERSION;
@@ -19,6 +18,7 @@ use serde_json::json;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
@@ -71,9 +71,9 @@ impl PlanFlags {
         flags: &ReplayFlags,
         output: &Output,
         reporter: &Reporter,
-    ) -> Result<Exit, Error> {
+    ) -> Result<Exit, CommandError> {
         let replay = source.replay(selection, Purpose::State, reporter)?;
-        let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there is no state to plan on".into()))?;
+        let mut replay = replay.ok_or_else(|| CommandError::out_of_evidence("there is no state to plan on"))?;
         let mut collector = Collector::default();
         reporter.run(&mut replay, &mut [&mut collector])?;
         let request = RestartRequest {
@@ -83,7 +83,7 @@ impl PlanFlags {
             batch_wait: self.batch_wait.unwrap_or(0),
             reschedule: self.reschedule,
         };
-        let usage = |error: PlanError| Error::Usage(format!("--plan: {error}"));
+        let usage = |error: PlanError| CommandError::usage(format!("--plan: {error}"));
         let plan = plan(replay.state(), replay.reached.index, &request).map_err(usage)?;
         if let Some(why) = &plan.refused {
             reporter.warn(format!("nothing would be restarted: {why}"));
@@ -108,7 +108,7 @@ impl PlanFlags {
     }
 
     /// The job in the given namespace, or else in the only one that has it.
-    fn key(&self, state: &State) -> Result<JobKey, Error> {
+    fn key(&self, state: &State) -> Result<JobKey, CommandError> {
         let id = self.job.as_deref().unwrap_or_default();
         let mut namespaces: Vec<&str> = match &self.namespace {
             Some(namespace) => vec![namespace],
@@ -118,7 +118,7 @@ impl PlanFlags {
         match namespaces[..] {
             [] => Ok(JobKey::new("default", id)),
             [namespace] => Ok(JobKey::new(namespace, id)),
-            _ => Err(Error::Usage(format!("--job {id}: found in {}; add --namespace", namespaces.join(", ")))),
+            _ => Err(CommandError::usage(format!("--job {id}: found in {}; add --namespace", namespaces.join(", ")))),
         }
     }
 }
@@ -134,9 +134,9 @@ struct PlanRow<'p> {
     reason: Option<&'p str>,
 }
 
-fn print(plan: &RestartPlan, output: &Output, reporter: &Reporter) -> Result<(), Error> {
+fn print(plan: &RestartPlan, output: &Output, reporter: &Reporter) -> Result<(), CommandError> {
     if output.style.format == Format::Json {
-        return output.document(&json!({"schema_version": SCHEMA_VERSION, "plan": plan}));
+        return Ok(output.document(&json!({"schema_version": SCHEMA_VERSION, "plan": plan}))?);
     }
     let fields: [Field<PlanRow<'_>>; 4] = [
         Field::text("Batch", "batch")

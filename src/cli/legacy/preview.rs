@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use raftscope::audit::remedy;
 use raftscope::audit::words::job_name;
-use raftscope::error::Error;
 use raftscope::fsm::row::{GroupSummary, Summary};
 use raftscope::query::questions::timeline::JobView;
 use raftscope::replay::{OlderState, Replay, Replayed, Subscriber};
@@ -14,6 +13,7 @@ use serde::Serialize;
 
 use super::blame::counts;
 use crate::cli::commands::timeline::groups;
+use crate::cli::error::CommandError;
 
 #[derive(Serialize)]
 #[serde(transparent)]
@@ -33,11 +33,11 @@ struct RecountedJob {
 
 impl ReconcilePreview {
     /// Applies a reconcile after the last entry of a finished replay.
-    pub fn of(replay: &mut Replay, answer: &AuditAnswer) -> Result<Self, Error> {
+    pub fn of(replay: &mut Replay, answer: &AuditAnswer) -> Result<Self, CommandError> {
         if let Some(limits) = &answer.scoped_verdict().scope.coverage
             && !answer.report().complete
         {
-            return Err(Error::OutOfEvidence(format!("--preview-reconcile needs every job. {}", limits.text)));
+            return Err(CommandError::out_of_evidence(format!("--preview-reconcile needs every job. {}", limits.text)));
         }
         let mut preview = ReconcilePreview { jobs: Vec::new(), older_state: replay.older_state() };
         let end = (replay.reached.index, replay.reached.term);

@@ -7,6 +7,8 @@ use std::process::ExitCode;
 
 use raftscope::error::Error;
 
+use crate::cli::error::CommandError;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Exit {
@@ -27,10 +29,10 @@ impl From<Exit> for ExitCode {
     }
 }
 
-impl From<&Error> for Exit {
+impl From<&CommandError> for Exit {
     /// Only a listing ends at a closed pipe. That is not a failure, because its reader has had enough.
-    fn from(error: &Error) -> Self {
-        match error {
+    fn from(error: &CommandError) -> Self {
+        match &error.cause {
             Error::OutOfEvidence(_) => Exit::Incomplete,
             Error::Output(e) if e.kind() == ErrorKind::BrokenPipe => Exit::Success,
             Error::Halt(0) => Exit::Success,

@@ -5,7 +5,6 @@ use std::env;
 use std::io::{self, IsTerminal};
 use std::rc::Rc;
 
-use raftscope::error::Error;
 use raftscope::render::text::{hanging, visible};
 use raftscope::replay::notes::{Level, Notes};
 use raftscope::types::Index;
@@ -14,6 +13,7 @@ use super::exit::Exit;
 use super::progress::{Progress, ProgressWhen};
 use super::{pager, streams};
 use crate::cli::args::flags::{ColorWhen, MessageFlags};
+use crate::cli::error::CommandError;
 
 /// The width of the terminal that stdout is; `None` when it is none.
 pub fn width() -> Option<usize> {
@@ -218,7 +218,7 @@ impl Reporter {
     }
 
     /// Prints the error that ends the run, unless it is one that needs no words.
-    pub fn error(&self, error: &Error) {
+    pub fn error(&self, error: &CommandError) {
         if Exit::from(error) != Exit::Success {
             self.line_of("error", "1;31", &error.to_string());
         }

@@ -1,20 +1,18 @@
 //! Turns a guessed command line about a log or a backup into one that works.
 
-use std::ffi::OsString;
 use std::path::Path;
 
 use clap::Command;
-use raftscope::error::Error;
-use raftscope::evidence::EvidenceError;
 use raftscope::replay::range::LogMoment;
 use raftscope::support::shell::quote;
 
-use super::line::{TypedLine, TypedOption, declared, is_accepted, is_short_id};
 use super::{can_be_name, words};
 use crate::cli::args::ask::is_misplaced_option;
-use crate::cli::args::mistake::{OperandFlaw, OperandMistake};
+use crate::cli::args::line::{TypedLine, TypedOption, declared, is_short_id};
+use crate::cli::args::parse::is_accepted;
 use crate::cli::args::source::is_log_or_ledger;
 use crate::cli::args::source::live::is_url;
+use crate::cli::error::{CommandError, Mistake};
 
 /// These commands list what happened at each entry. The others answer for the moment at which their range ends.
 const LISTING_COMMANDS: [&str; 3] = ["logs", "timeline", "history"];
@@ -23,7 +21,7 @@ const LISTING_COMMANDS: [&str; 3] = ["logs", "timeline", "history"];
 const COMMANDS_WITH_OWN_OPERANDS: [&str; 5] = ["why", "at", "diff", "find", "blame"];
 
 /// Returns the error for a command of `nomad` that raftscope or nomad-restart replaces.
-pub(super) fn correct_command(line: &TypedLine, program: &Command) -> Option<String> {
+pub(super) fn correct_command(line: &TypedLine, program: &Command) -> Option<CommandError> {
     if line.command.is_some() {
         return None;
     }
@@ -45,7 +43,7 @@ pub(super) fn correct_command(line: &TypedLine, program: &Command) -> Option<Str
             meant.options.pop();
         }
     }
-    let complaint = format!("there is no command `{}`", typed.join(" "));
+    let error = CommandError::usage(format!("there is no command `{}`", typed.join(" ")));
     let has_lost_options = meant.options.len() < line.options.len();
     if has_lost_options {
         // The value of an unknown option looks like a name, and can be a secret.
@@ -53,20 +51,21 @@ pub(super) fn correct_command(line: &TypedLine, program: &Command) -> Option<Str
     }
     let advice = advice(&meant, program)?;
     if command != "restarts" {
-        return Some(format!("{complaint}; {advice}"));
+        return Some(error.with_hint(advice));
     }
     // Without its namespace or its options, the command could restart another job.
     let job = match meant.operands.first() {
         Some(job) if line.options.is_empty() && can_be_name(job) && !job.contains(['/', '@']) => quote(job),
         _ => "JOB".into(),
     };
-    Some(format!("{complaint}; to restart a job, use `nomad-restart {job}`; to list past restarts, {advice}"))
+    let error = error.with_hint(format!("to restart a job, use `nomad-restart {job}`"));
+    Some(error.with_hint(format!("to list past restarts, {advice}")))
 }
 
 /// Returns the advice for an option such as `--index 1609`, which the typed command lacks.
-pub fn correct_moment_option(option: &str, args: &[OsString], program: &Command) -> Option<String> {
+pub fn correct_moment_option(option: &str, line: &TypedLine, program: &Command) -> Option<String> {
     let name = option.strip_prefix("--").filter(|name| words::MOMENT_OPTIONS.contains(name))?;
-    let mut line = TypedLine::split(args, program);
+    let mut line = line.clone();
     let command = program.find_subcommand(line.command.as_ref()?)?;
     let typed = line.options.remove(line.options.iter().position(|option| option.name == name)?);
     let mut moment = typed.value.unwrap_or_default();
@@ -99,25 +98,30 @@ fn option_for_moment(command: &str, moment: &str) -> TypedOption {
 }
 
 /// Adds the command that works to an error about an operand that is a moment, a filter or a part of a job's name.
-pub fn correct_operand(error: Error, args: &[OsString], program: &Command) -> Error {
-    let line = TypedLine::split(args, program);
+pub(super) fn correct_operand(
+    error: &CommandError,
+    mistake: &Mistake,
+    line: &TypedLine,
+    program: &Command,
+) -> Option<CommandError> {
     if line.has("live") {
-        return error;
+        return None;
     }
-    let Some(mistake) = mistake_behind(&error) else { return error };
-    let corrected = match &mistake.kind {
-        OperandFlaw::Misspelt { typed, meant } => {
-            with_whole_name(typed, meant, line, program).map(|advice| format!("{mistake} If so, {advice}"))
+    let line = line.clone();
+    // The whole command takes the place of the error's own hint.
+    let message = error.cause.to_string();
+    let (message, hint) = match mistake {
+        Mistake::MisspeltJob { typed, meant } => (error.to_string(), with_whole_name(typed, meant, line, program)?),
+        Mistake::Ledger => (message, format!("for the counts, {}", as_timeline(line, program)?)),
+        Mistake::SurplusOperand => (message, with_options(line, program)?),
+        Mistake::UnknownOperand(operand) if is_misplaced(operand) => (message, with_options(line, program)?),
+        // A lone operand is taken for PATH, so a mistake in it shows only when it is opened.
+        Mistake::NotEvidence { path } if is_misplaced(path) => {
+            (format!("{path}: no such file or directory"), with_options(line, program)?)
         }
-        OperandFlaw::Ledger => {
-            as_timeline(line, program).map(|advice| format!("{}; for the counts, {advice}", mistake.complaint))
-        }
-        OperandFlaw::Unknown(operand) if !is_misplaced(operand) => None,
-        OperandFlaw::Unknown(_) | OperandFlaw::Surplus => {
-            with_options(line, program).map(|advice| format!("{}; {advice}", mistake.complaint))
-        }
+        _ => return None,
     };
-    corrected.map_or(error, Error::Usage)
+    Some(CommandError::usage(message).with_hint(hint))
 }
 
 /// Turns a question about counts into one for `timeline`, which can answer it from a ledger.
@@ -141,18 +145,6 @@ fn as_timeline(mut line: TypedLine, program: &Command) -> Option<String> {
     }
     let is_selective = line.has("filter") || line.operands.len() > 1;
     if command == "state" || (command == "logs" && is_selective) { advice(&line, program) } else { None }
-}
-
-/// A lone operand is taken for PATH, so a mistake in it shows only when it is opened.
-fn mistake_behind(error: &Error) -> Option<OperandMistake> {
-    let Error::Room(cause) = error else { return None };
-    if let Some(EvidenceError::NotEvidence { path, .. }) = cause.downcast_ref()
-        && matches!(Path::new(path).try_exists(), Ok(false))
-    {
-        let complaint = format!("{path}: no such file or directory");
-        return Some(OperandMistake { kind: OperandFlaw::Unknown(path.clone()), complaint, advice: None });
-    }
-    cause.downcast_ref().cloned()
 }
 
 fn is_misplaced(operand: &str) -> bool {

@@ -6,9 +6,11 @@ use std::path::Path;
 use clap::{Arg, Command};
 use raftscope::support::shell::quote;
 
-use super::line::{TypedLine, TypedOption, declared, is_accepted, misspelt};
 use super::words::{self, counterpart};
 use crate::cli::args::ask;
+use crate::cli::args::invocation::OptionId;
+use crate::cli::args::line::{TypedLine, TypedOption, declared, misspelt};
+use crate::cli::args::parse::is_accepted;
 use crate::cli::args::source::{SourceKind, live, options};
 
 /// The commands that need a log, each with the one that comes closest on a running cluster.
@@ -160,13 +162,17 @@ impl CorrectedLine {
 
     fn keep(&mut self, option: &Arg, value: Option<&str>) {
         let name = option.get_long().unwrap_or_default();
+        if name == "follow" {
+            self.note("--follow needs a log, but the program `watch` can repeat a question to a cluster");
+            return;
+        }
+        if let Some(id) = OptionId::named(name)
+            && options::needs_log(id)
+        {
+            self.note(options::lack_of_log(id, SourceKind::Cluster));
+            return;
+        }
         match value {
-            _ if name == "follow" => {
-                self.note("--follow needs a log, but the program `watch` can repeat a question to a cluster");
-            }
-            _ if option.get_long().is_some_and(options::needs_log) => {
-                self.note(options::lack_of_log(name, SourceKind::Cluster));
-            }
             Some(address) if name == "address" && address.contains('@') => {
                 self.reason = Some("an address with a login belongs in NOMAD_ADDR".to_owned());
             }

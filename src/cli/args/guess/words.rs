@@ -92,6 +92,12 @@ pub const OPERATOR_COMMANDS: [(&str, &str); 5] = [
     ("snapshot inspect", "info"),
 ];
 
+/// Returns true for an option that raftscope lacks, and that people type with a value.
+pub fn takes_value(name: &str) -> bool {
+    let is_tls_value = counterpart(&TLS_SETTINGS, name).is_some() && name != "tls-skip-verify";
+    is_tls_value || SELECTORS.contains(&name) || MOMENT_OPTIONS.contains(&name) || WITH_VALUE.contains(&name)
+}
+
 pub fn counterpart(pairs: &[(&str, &'static str)], word: &str) -> Option<&'static str> {
     pairs.iter().find(|(known, _)| *known == word).map(|(_, counterpart)| *counterpart)
 }
@@ -101,7 +107,7 @@ pub fn synonym(word: &str) -> Option<&'static str> {
 }
 
 /// A request for something that only `nomad` does, such as `job stop`.
-pub(super) struct NomadAction<'w> {
+pub struct NomadAction<'w> {
     noun: &'w str,
     verb: &'w str,
 }
@@ -126,12 +132,12 @@ impl<'w> NomadAction<'w> {
 }
 
 /// The command that the first operands stand for.
-pub(super) struct MeantCommand<'c> {
+pub struct MeantCommand<'c> {
     pub name: &'c str,
     pub word_count: usize,
 }
 
-pub(super) fn meant_command<'c>(operands: &[String], program: &'c Command) -> Option<MeantCommand<'c>> {
+pub fn meant_command<'c>(operands: &[String], program: &'c Command) -> Option<MeantCommand<'c>> {
     let of_word = |word: &String| {
         let names = program.get_subcommands().filter(|one| is_current(one)).map(Command::get_name);
         // A job such as `report-mailer` only begins like a command.

@@ -3,15 +3,15 @@
 use std::cmp::Reverse;
 use std::path::PathBuf;
 
-use raftscope::error::Error;
 use raftscope::query::compare::{self, CommitProof, ComparisonVerdict, DifferenceKind, ServerLog};
 use raftscope::replay::committed::by_snapshots;
 use raftscope::replay::{self, ReplaySource};
 use raftscope::types::Index;
 
+use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
-pub fn open(paths: &[PathBuf], reporter: &Reporter) -> Result<Vec<ServerLog>, Error> {
+pub fn open(paths: &[PathBuf], reporter: &Reporter) -> Result<Vec<ServerLog>, CommandError> {
     let open = |path: &PathBuf| {
         let evidence = replay::open(path)?;
         for n in &evidence.window.notes {
@@ -24,7 +24,7 @@ pub fn open(paths: &[PathBuf], reporter: &Reporter) -> Result<Vec<ServerLog>, Er
 }
 
 /// The most up-to-date log, with what the others add to it and prove of it. The order of the paths does not matter.
-pub fn most_up_to_date(paths: &[PathBuf], reporter: &Reporter) -> Result<ReplaySource, Error> {
+pub fn most_up_to_date(paths: &[PathBuf], reporter: &Reporter) -> Result<ReplaySource, CommandError> {
     let mut given = open(paths, reporter)?;
     // As in an election; of equal logs the one that reaches back furthest.
     given.sort_by_cached_key(|server| {
@@ -33,7 +33,7 @@ pub fn most_up_to_date(paths: &[PathBuf], reporter: &Reporter) -> Result<ReplayS
     });
     let comparison = compare::compare(&given)?;
     if comparison.verdict == ComparisonVerdict::DifferentClusters {
-        return Err(Error::Usage("these are servers of different clusters; audit one cluster at a time".into()));
+        return Err(CommandError::usage("these are servers of different clusters; audit one cluster at a time"));
     }
     let ServerLog { name, evidence } = given.remove(0);
     reporter.note(format!(

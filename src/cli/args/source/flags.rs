@@ -2,7 +2,6 @@
 
 use clap::Args;
 use raftscope::cluster::coverage::{self, QuestionScope};
-use raftscope::error::Error;
 use raftscope::fsm::table::TableName;
 use raftscope::replay::range::LogMoment;
 use raftscope::replay::rules::RulesName;
@@ -13,6 +12,7 @@ use raftscope::support::jq::Expression;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::backup::BackupFlag;
 use crate::cli::args::source::{json_log, partial};
+use crate::cli::error::CommandError;
 use crate::cli::legacy::append::AppendFlag;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::{self, Reporter};
@@ -57,11 +57,11 @@ fn patch(text: &str) -> Result<(LogMoment, String), String> {
 }
 
 impl ReplayFlags {
-    pub fn plan(&self, selection: &Selection, purpose: Purpose) -> Result<ReplayPlan, Error> {
+    pub fn plan(&self, selection: &Selection, purpose: Purpose) -> Result<ReplayPlan, CommandError> {
         let rules = match self.rules.as_slice() {
             [] => RulesName::Auto,
             [rules] => *rules,
-            _ => return Err(Error::Usage("--rules is given twice; only `diff` compares two".into())),
+            _ => return Err(CommandError::usage("--rules is given twice; only `diff` compares two")),
         };
         Ok(self.plan_with_rules(selection, purpose, rules))
     }
@@ -71,10 +71,10 @@ impl ReplayFlags {
         ReplayPlan { purpose, range: selection.range, rules, from_nothing: self.allow_incomplete, types }
     }
 
-    pub(super) fn alterations(&self) -> Result<Alterations<Expression>, Error> {
+    pub(super) fn alterations(&self) -> Result<Alterations<Expression>, CommandError> {
         let compile = |(at, code): &(LogMoment, String)| match Expression::compile(code, terminal::plain) {
             Ok(expression) => Ok((*at, expression)),
-            Err(error) => Err(Error::Usage(format!("--patch {at}: {error}"))),
+            Err(error) => Err(CommandError::usage(format!("--patch {at}: {error}"))),
         };
         let patch = self.patch.iter().map(compile).collect::<Result<_, _>>()?;
         Ok(Alterations { skip: self.skip.clone(), patch })

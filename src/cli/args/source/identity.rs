@@ -6,12 +6,8 @@ use raftscope::evidence::Evidence;
 use raftscope::query::questions::identity::{ClusterChange, UnlistedServer};
 use raftscope::replay;
 
-use super::options::CommandLine;
+use crate::cli::args::invocation::Invocation;
 use crate::cli::output::terminal::Reporter;
-
-fn is_checked_by(line: &CommandLine) -> bool {
-    ["doctor", "audit", "info"].contains(&line.command.as_str())
-}
 
 /// A quiet success would hide that the wrong log may have been read.
 pub(super) fn warn_of_search(evidence: &Evidence, reporter: &Reporter) {
@@ -21,15 +17,15 @@ pub(super) fn warn_of_search(evidence: &Evidence, reporter: &Reporter) {
 }
 
 /// An error is ignored here, because the command reports a log that it cannot read.
-pub(super) fn warn(evidence: &Evidence, line: &CommandLine, reporter: &Reporter) {
+pub(super) fn warn(evidence: &Evidence, invocation: &Invocation, reporter: &Reporter) {
     warn_of_search(evidence, reporter);
-    if !is_checked_by(line) {
+    if !invocation.command.warns_of_cluster_change {
         return;
     }
     for change in ClusterChange::find_all(evidence).unwrap_or_default() {
         reporter.warn(change.to_string());
     }
-    if line.command == "doctor"
+    if invocation.command.warns_of_unlisted_server
         && let Ok(Some(server)) = UnlistedServer::find(evidence)
     {
         reporter.warn(server.to_string());
@@ -37,10 +33,10 @@ pub(super) fn warn(evidence: &Evidence, line: &CommandLine, reporter: &Reporter)
 }
 
 /// Checks a server's directory once, because `--follow` opens the log by itself, and does so many times.
-pub(super) fn warn_before_following(path: &Path, line: &CommandLine, reporter: &Reporter) {
+pub(super) fn warn_before_following(path: &Path, invocation: &Invocation, reporter: &Reporter) {
     if path.is_dir()
         && let Ok(evidence) = replay::open(path)
     {
-        warn(&evidence, line, reporter);
+        warn(&evidence, invocation, reporter);
     }
 }

@@ -9,36 +9,39 @@ use raftscope::evidence::excerpt::Excerpt;
 use raftscope::replay::Replay;
 use raftscope::support::shell::quote;
 
-use super::abilities::Ability;
-use super::options::CommandLine;
+use crate::cli::args::invocation::Invocation;
+use crate::cli::args::invocation::OptionId;
+use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
-
-pub const OPTION: &str = "ignore-gaps";
 
 /// The source reads this option from the command line, so the command has nothing to pass on.
 #[derive(Args, Debug, Default)]
 #[command(next_help_heading = "Evidence")]
 pub struct ExcerptFlag {
     /// Replay a filtered or hand-written log in JSON as if its missing entries changed nothing.
-    #[arg(id = "ignore_gaps", long = OPTION)]
+    #[arg(id = "ignore_gaps", long = "ignore-gaps")]
     _is_set: bool,
 }
 
-/// Returns the refusal of an option that cannot go with `--ignore-gaps`.
-pub(super) fn conflict(line: &CommandLine) -> Option<String> {
-    const CONFLICTS: [(&str, &str); 4] = [
-        ("backup", "an excerpt is replayed without a snapshot or a backup"),
-        ("follow", "only a server's own log can be followed"),
-        ("salvage", "only a server's own log can be salvaged"),
-        ("committed-only", "an excerpt cannot show which entries were committed"),
+/// Refuses the options that cannot go with `--ignore-gaps`.
+pub(super) fn check_conflicts(invocation: &Invocation) -> Result<(), CommandError> {
+    const CONFLICTS: [(OptionId, &str); 4] = [
+        (OptionId::Backup, "an excerpt is replayed without a snapshot or a backup"),
+        (OptionId::Follow, "only a server's own log can be followed"),
+        (OptionId::Salvage, "only a server's own log can be salvaged"),
+        (OptionId::CommittedOnly, "an excerpt cannot show which entries were committed"),
     ];
-    let (other, reason) = CONFLICTS.iter().find(|(other, _)| line.has(OPTION) && line.has(other))?;
-    Some(format!("--{OPTION} and --{other} exclude each other: {reason}"))
+    for (other, reason) in CONFLICTS {
+        if invocation.has(OptionId::IgnoreGaps) && invocation.has(other) {
+            return Err(CommandError::usage(format!("--ignore-gaps and {other} exclude each other: {reason}")));
+        }
+    }
+    Ok(())
 }
 
 /// Says what was assumed, even with `--quiet`. The answer of `audit` has those sentences itself.
-pub(super) fn state_assumptions(excerpt: &Excerpt, line: &CommandLine, reporter: &Reporter) {
-    if line.command != "audit" {
+pub(super) fn state_assumptions(excerpt: &Excerpt, invocation: &Invocation, reporter: &Reporter) {
+    if !invocation.command.states_assumptions {
         for clause in json_log::assumptions(excerpt) {
             reporter.warn_always(&clause);
         }
@@ -56,19 +59,19 @@ pub(super) fn note_losses(evidence: &Evidence, reporter: &Reporter) {
 }
 
 /// Returns advice for a log in JSON that lacks entries, unless a snapshot takes the replay past the last of them.
-pub(super) fn advice_on_gaps(evidence: &Evidence, path: &Path, line: &CommandLine) -> Option<String> {
+pub(super) fn advice_on_gaps(evidence: &Evidence, path: &Path, invocation: &Invocation) -> Option<String> {
     let last_missing = evidence.log.facts().json?.last_missing()?;
     let is_bridged = evidence.snapshots.iter().any(|snapshot| snapshot.info().index >= last_missing);
-    if line.has(OPTION) || is_bridged {
+    if invocation.has(OptionId::IgnoreGaps) || is_bridged {
         return None;
     }
     let mut advice = String::new();
     let beside = path.with_file_name("snapshots");
-    if path.is_file() && beside.is_dir() && !line.has("backup") {
+    if path.is_file() && beside.is_dir() && !invocation.has(OptionId::Backup) {
         advice = format!("to use the snapshots beside the log, add `--backup {}`; ", quote(&beside.to_string_lossy()));
     }
-    let remedy = if line.has_ability(Ability::ReadsExcerpt) { "add" } else { "give it to `raftscope audit` with" };
-    Some(format!("{advice}if you filtered this log or wrote it by hand, {remedy} --{OPTION}"))
+    let remedy = if invocation.command.reads_excerpt { "add" } else { "give it to `raftscope audit` with" };
+    Some(format!("{advice}if you filtered this log or wrote it by hand, {remedy} --ignore-gaps"))
 }
 
 /// An ignored key can turn a fault into a pass, so even a quiet run warns of it.

@@ -6,6 +6,7 @@ use raftscope::replay::range::{LogMoment, Range};
 
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
@@ -27,17 +28,21 @@ pub fn judge(span: &LedgerSpan, flags: &ReplayFlags, reporter: &Reporter) -> Exi
 }
 
 /// Something was not found. That is no mistake of the user's if it can be in one of the gaps.
-pub fn unless_in_gap(error: Error, span: &LedgerSpan, flags: &ReplayFlags, reporter: &Reporter) -> Error {
-    match error {
-        Error::Usage(text) if !span.gaps.is_empty() && judge(span, flags, reporter) == Exit::Incomplete => {
-            Error::OutOfEvidence(text)
-        }
-        error => error,
+pub fn unless_in_gap(error: CommandError, span: &LedgerSpan, flags: &ReplayFlags, reporter: &Reporter) -> CommandError {
+    let is_unknown_name = matches!(error.cause, Error::Usage(_)) && error.mistake.is_none();
+    if is_unknown_name && !span.gaps.is_empty() && judge(span, flags, reporter) == Exit::Incomplete {
+        return CommandError::out_of_evidence(error.to_string());
     }
+    error
 }
 
 /// With `--committed-only`, the range ends at the last entry that is proven.
-pub fn committed(ledger: &LedgerFile, range: Range, flags: &ReplayFlags, reporter: &Reporter) -> Result<Range, Error> {
+pub fn committed(
+    ledger: &LedgerFile,
+    range: Range,
+    flags: &ReplayFlags,
+    reporter: &Reporter,
+) -> Result<Range, CommandError> {
     if !flags.committed_only {
         return Ok(range);
     }
@@ -54,7 +59,7 @@ pub fn asked_span(
     selection: &Selection,
     flags: &ReplayFlags,
     reporter: &Reporter,
-) -> Result<LedgerSpan, Error> {
+) -> Result<LedgerSpan, CommandError> {
     let span = ledger.span(&committed(ledger, selection.range, flags, reporter)?, reporter)?;
     judge(&span, flags, reporter);
     Ok(span)
@@ -66,7 +71,7 @@ pub fn asked_counts<'l>(
     selection: &Selection,
     flags: &ReplayFlags,
     reporter: &Reporter,
-) -> Result<Option<StoredCounts<'l>>, Error> {
+) -> Result<Option<StoredCounts<'l>>, CommandError> {
     ledger.check_filter(&selection.filter)?;
-    ledger.counts(&committed(ledger, selection.range, flags, reporter)?, reporter)
+    Ok(ledger.counts(&committed(ledger, selection.range, flags, reporter)?, reporter)?)
 }

@@ -18,6 +18,7 @@ use raftscope::support::shell::quote;
 
 use crate::cli::args::ask;
 use crate::cli::args::selection::Selection;
+use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
 /// It stands where a path would in suggested commands.
@@ -51,9 +52,8 @@ pub struct ClusterTarget(BTreeMap<&'static str, String>);
 impl ClusterTarget {
     pub fn of(matches: &ArgMatches) -> Self {
         let mut target = ClusterTarget::default();
-        let Some((_, options)) = matches.subcommand() else { return target };
         for (option, variable) in [("address", "NOMAD_ADDR"), ("region", "NOMAD_REGION")] {
-            if let Ok(Some(value)) = options.try_get_one::<String>(option)
+            if let Ok(Some(value)) = matches.try_get_one::<String>(option)
                 && !value.is_empty()
                 && std::env::var(variable).as_ref() != Ok(value)
             {
@@ -96,8 +96,8 @@ pub struct LiveAnswer {
 }
 
 impl LiveAnswer {
-    pub(super) fn take_evidence(&self) -> Result<Evidence, Error> {
-        self.evidence.take().ok_or_else(|| Error::Internal("the cluster's answer was replayed twice".into()))
+    pub(super) fn take_evidence(&self) -> Result<Evidence, CommandError> {
+        self.evidence.take().ok_or_else(|| CommandError::internal("the cluster's answer was replayed twice"))
     }
 }
 
@@ -140,22 +140,14 @@ pub struct GateOptions<'o> {
 }
 
 #[cfg(not(feature = "live"))]
-fn lack_of_feature() -> Error {
-    Error::Usage(format!("this raftscope was built without the feature `live`, so it has no {OPTION}"))
-}
-
-#[cfg(feature = "live")]
-fn is_unknown_name(error: &Error) -> bool {
-    match error {
-        Error::Room(cause) => cause.is::<raftscope::query::history::subject::MisspeltName>(),
-        _ => matches!(error, Error::Usage(_) | Error::OutOfEvidence(_)),
-    }
+fn lack_of_feature() -> CommandError {
+    CommandError::usage(format!("this raftscope was built without the feature `live`, so it has no {OPTION}"))
 }
 
 #[cfg(feature = "live")]
 impl LiveAnswer {
     /// Reads the cluster, and narrows the selection to the job or the namespace that was read.
-    pub(super) fn read(need: &LiveNeed, selection: &mut Selection, reporter: &Reporter) -> Result<Self, Error> {
+    pub(super) fn read(need: &LiveNeed, selection: &mut Selection, reporter: &Reporter) -> Result<Self, CommandError> {
         use raftscope::live::{self, LivePurpose, LiveRequest};
 
         let purpose = match need {
@@ -183,9 +175,14 @@ impl LiveAnswer {
                     }
                     return Ok(answer);
                 }
-                Err(error) if !is_unknown_name(&error) => return Err(error),
                 // If the job has been purged, only the lists of the whole cluster have its rows.
-                _ => {}
+                Ok(_) => {}
+                Err(error) => {
+                    let error = CommandError::from(error);
+                    if !matches!(error.cause, Error::Usage(_) | Error::OutOfEvidence(_)) {
+                        return Err(error);
+                    }
+                }
             }
         }
         let request = LiveRequest { purpose, name, namespace };
@@ -207,12 +204,12 @@ impl LiveAnswer {
         GateOptions { limit, submitted }: GateOptions<'_>,
         selection: &mut Selection,
         reporter: &Reporter,
-    ) -> Result<(Self, GateVerdict), Error> {
+    ) -> Result<(Self, GateVerdict), CommandError> {
         use raftscope::live::{self, DeployRequest, JudgedDeploy};
 
         let Some(name) = selection.name_text() else {
-            return Err(Error::Usage(
-                "--wait needs the name of a job, as in `raftscope doctor --live --wait 10m prod/pay`".into(),
+            return Err(CommandError::usage(
+                "--wait needs the name of a job, as in `raftscope doctor --live --wait 10m prod/pay`",
             ));
         };
         let request = DeployRequest { name, namespace: selection.namespace_to_read(), limit, submitted };
@@ -251,7 +248,7 @@ impl LiveAnswer {
         replay: &Replay,
         secret_values: SecretValues,
         reporter: &Reporter,
-    ) -> Result<Option<EarlierFailure>, Error> {
+    ) -> Result<Option<EarlierFailure>, CommandError> {
         let earlier = self.cluster.quote_output(report, replay, secret_values, reporter)?;
         Ok(earlier.map(|own| EarlierFailure { job: own.job, output: own.output, next: own.next }))
     }
@@ -259,7 +256,7 @@ impl LiveAnswer {
 
 #[cfg(not(feature = "live"))]
 impl LiveAnswer {
-    pub(super) fn read(_: &LiveNeed, _: &mut Selection, _: &Reporter) -> Result<Self, Error> {
+    pub(super) fn read(_: &LiveNeed, _: &mut Selection, _: &Reporter) -> Result<Self, CommandError> {
         Err(lack_of_feature())
     }
 
@@ -267,7 +264,7 @@ impl LiveAnswer {
         _: GateOptions<'_>,
         _: &mut Selection,
         _: &Reporter,
-    ) -> Result<(Self, GateVerdict), Error> {
+    ) -> Result<(Self, GateVerdict), CommandError> {
         Err(lack_of_feature())
     }
 
@@ -285,18 +282,18 @@ impl LiveAnswer {
         _: &Replay,
         _: SecretValues,
         _: &Reporter,
-    ) -> Result<Option<EarlierFailure>, Error> {
+    ) -> Result<Option<EarlierFailure>, CommandError> {
         Ok(None)
     }
 }
 
-/// Returns the error for operands that are more than a name.
-pub(super) fn misplaced_path(matches: &ArgMatches) -> Option<String> {
+/// Refuses operands that are more than a name.
+pub(super) fn refuse_path(matches: &ArgMatches) -> Result<(), CommandError> {
     let operands = ["operands", "paths"].into_iter().filter_map(|id| matches.try_get_many::<PathBuf>(id).ok()?);
     match operands.flatten().collect::<Vec<_>>().as_slice() {
-        [] => None,
-        [name] if !ask::is_spelled_as_path(name) && !is_url(&name.to_string_lossy()) => None,
-        _ => Some(format!("{OPTION} takes the place of PATH; give at most a name")),
+        [] => Ok(()),
+        [name] if !ask::is_spelled_as_path(name) && !is_url(&name.to_string_lossy()) => Ok(()),
+        _ => Err(CommandError::usage(format!("{OPTION} takes the place of PATH; give at most a name"))),
     }
 }
 

@@ -3,7 +3,6 @@
 //! A command turns its operands into an [`EvidenceSource`] with a [`SourceRequest`], which also gives the
 //! [`Selection`] its name. `options.rs` has the table of the options that a kind of source cannot honour.
 
-mod abilities;
 pub mod backup;
 mod commitment;
 pub mod flags;
@@ -35,18 +34,18 @@ use raftscope::query::compare::ServerLog;
 use raftscope::replay::{self, Purpose, Replay, ReplayPlan, ReplaySource, StartOptions};
 use raftscope::types::Index;
 
-use super::mistake::{OperandFlaw, OperandMistake};
+use super::invocation::Invocation;
 use super::operands::OperandForm;
 use super::selection::Selection;
+use super::traits;
+use super::traits::COMMANDS;
+use crate::cli::args::invocation::OptionId;
+use crate::cli::error::CommandError;
+use crate::cli::error::{Mistake, OperandError};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
-use abilities::Ability;
 use flags::ReplayFlags;
 use live::{GateOptions, LiveAnswer, LiveFlag, LiveNeed};
-use options::CommandLine;
-
-/// The name that stands for a command in `raftscope PATH`.
-const FRONT_PAGE: &str = "raftscope";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SourceKind {
@@ -70,7 +69,7 @@ impl fmt::Display for SourceKind {
 
 /// The part of a command line that says where the evidence is.
 pub struct SourceRequest<'r> {
-    line: &'r CommandLine,
+    invocation: &'r Invocation,
     flags: &'r ReplayFlags,
     operands: &'r [PathBuf],
     form: OperandForm,
@@ -80,8 +79,8 @@ pub struct SourceRequest<'r> {
 }
 
 impl<'r> SourceRequest<'r> {
-    pub fn new(line: &'r CommandLine, flags: &'r ReplayFlags, operands: &'r [PathBuf], form: OperandForm) -> Self {
-        SourceRequest { line, flags, operands, form, cluster: None, notes_origin: true }
+    pub fn new(invocation: &'r Invocation, flags: &'r ReplayFlags, operands: &'r [PathBuf], form: OperandForm) -> Self {
+        SourceRequest { invocation, flags, operands, form, cluster: None, notes_origin: true }
     }
 
     /// Reads a running cluster in place of PATH if `--live` is given.
@@ -95,14 +94,14 @@ impl<'r> SourceRequest<'r> {
     }
 
     /// Finds the source, and gives the selection the name among the operands.
-    pub fn resolve(self, selection: &mut Selection, reporter: &Reporter) -> Result<EvidenceSource, Error> {
+    pub fn resolve(self, selection: &mut Selection, reporter: &Reporter) -> Result<EvidenceSource, CommandError> {
         if let Some(need) = &self.cluster {
-            selection.name = self.form.name_in_cluster(&self.line.command, self.operands)?;
+            selection.name = self.form.name_in_cluster(self.invocation.command.name, self.operands)?;
             return self.with_answer(LiveAnswer::read(need, selection, reporter)?, reporter);
         }
-        let operands = self.form.split(&self.line.command, self.operands)?;
+        let operands = self.form.split(self.invocation.command.name, self.operands)?;
         selection.name = operands.name;
-        let source = EvidenceSource::at_paths(self.line, self.flags, operands.paths, reporter)?;
+        let source = EvidenceSource::at_paths(self.invocation, self.flags, operands.paths, reporter)?;
         if let Some(ledger) = source.ledger() {
             selection.look_up_in_ledger(ledger)?;
         }
@@ -115,20 +114,24 @@ impl<'r> SourceRequest<'r> {
         options: GateOptions<'_>,
         selection: &mut Selection,
         reporter: &Reporter,
-    ) -> Result<(EvidenceSource, GateVerdict), Error> {
-        selection.name = self.form.name_in_cluster(&self.line.command, self.operands)?;
+    ) -> Result<(EvidenceSource, GateVerdict), CommandError> {
+        selection.name = self.form.name_in_cluster(self.invocation.command.name, self.operands)?;
         let (answer, verdict) = LiveAnswer::wait_for_deploy(options, selection, reporter)?;
         Ok((self.with_answer(answer, reporter)?, verdict))
     }
 
-    fn with_answer(&self, answer: LiveAnswer, reporter: &Reporter) -> Result<EvidenceSource, Error> {
+    fn with_answer(&self, answer: LiveAnswer, reporter: &Reporter) -> Result<EvidenceSource, CommandError> {
         if self.notes_origin
             && let Some(origin) = answer.origin()
         {
             origin.note(reporter);
         }
-        let source =
-            EvidenceSource::new(self.line, self.flags, vec![live::OPTION.into()], Content::Cluster(answer.into()));
+        let source = EvidenceSource::new(
+            self.invocation,
+            self.flags,
+            vec![live::OPTION.into()],
+            Content::Cluster(answer.into()),
+        );
         source.check_options(SourceKind::Cluster, reporter)?;
         Ok(source)
     }
@@ -143,7 +146,7 @@ enum Content {
 
 /// The evidence that a command answers from.
 pub struct EvidenceSource {
-    line: CommandLine,
+    invocation: Invocation,
     flags: ReplayFlags,
     paths: Vec<PathBuf>,
     content: Content,
@@ -155,9 +158,9 @@ pub struct EvidenceSource {
 }
 
 impl EvidenceSource {
-    fn new(line: &CommandLine, flags: &ReplayFlags, paths: Vec<PathBuf>, content: Content) -> Self {
+    fn new(invocation: &Invocation, flags: &ReplayFlags, paths: Vec<PathBuf>, content: Content) -> Self {
         EvidenceSource {
-            line: line.clone(),
+            invocation: invocation.clone(),
             flags: flags.clone(),
             paths,
             content,
@@ -168,28 +171,33 @@ impl EvidenceSource {
     }
 
     /// Finds the source for a command that takes no name.
-    pub fn at(line: &CommandLine, flags: &ReplayFlags, path: &Path, reporter: &Reporter) -> Result<Self, Error> {
-        Self::at_paths(line, flags, vec![path.to_owned()], reporter)
+    pub fn at(
+        invocation: &Invocation,
+        flags: &ReplayFlags,
+        path: &Path,
+        reporter: &Reporter,
+    ) -> Result<Self, CommandError> {
+        Self::at_paths(invocation, flags, vec![path.to_owned()], reporter)
     }
 
     /// Several paths are the logs of several servers.
     pub fn at_paths(
-        line: &CommandLine,
+        invocation: &Invocation,
         flags: &ReplayFlags,
         paths: Vec<PathBuf>,
         reporter: &Reporter,
-    ) -> Result<Self, Error> {
-        let takes_ledger = line.command == FRONT_PAGE || line.has_ability(Ability::ReadsLedger);
+    ) -> Result<Self, CommandError> {
+        let takes_ledger = invocation.command.reads_ledger;
         let mut content = Content::Files;
         for path in &paths {
             match LedgerFile::open(path) {
-                Ok(Some(_)) if line.command == "record" => {
+                Ok(Some(_)) if invocation.command == traits::RECORD => {
                     let advice = "PATH is the server's data directory; write `raftscope record LEDGER PATH`";
-                    return Err(Error::Usage(format!("record: {} is a ledger, but {advice}", path.display())));
+                    return Err(CommandError::usage(format!("record: {} is a ledger, but {advice}", path.display())));
                 }
                 Ok(Some(_)) if !takes_ledger => return Err(refusal_of_ledger(path)),
                 Ok(Some(_)) if paths.len() > 1 => {
-                    return Err(Error::Usage(format!(
+                    return Err(CommandError::usage(format!(
                         "{}: this is a ledger; give it as the only PATH",
                         path.display()
                     )));
@@ -200,19 +208,19 @@ impl EvidenceSource {
                 Ok(None) | Err(_) => {}
             }
         }
-        let source = EvidenceSource::new(line, flags, paths, content);
-        pipe::note_if_ignored(source.paths(), line, reporter);
+        let source = EvidenceSource::new(invocation, flags, paths, content);
+        pipe::note_if_ignored(source.paths(), invocation, reporter);
         if let Some(ledger) = source.ledger() {
             source.check_options(SourceKind::Ledger, reporter)?;
             if let Some(excerpt) = ledger.excerpt() {
-                json_log::state_assumptions(excerpt, line, reporter);
+                json_log::state_assumptions(excerpt, invocation, reporter);
                 // The health of a job depends on far more than the entries that count its children.
-                if line.has_ability(Ability::JudgesHealth) && !flags.allow_incomplete {
+                if invocation.command.judges_health && !flags.allow_incomplete {
                     reporter.make_unsure();
                 }
             }
-        } else if line.has("follow") || ["record", "watch"].contains(&line.command.as_str()) {
-            identity::warn_before_following(source.path(), line, reporter);
+        } else if invocation.follows() {
+            identity::warn_before_following(source.path(), invocation, reporter);
         }
         Ok(source)
     }
@@ -222,8 +230,8 @@ impl EvidenceSource {
         self.paths.first().map_or(Path::new("."), PathBuf::as_path)
     }
 
-    pub fn line(&self) -> &CommandLine {
-        &self.line
+    pub fn invocation(&self) -> &Invocation {
+        &self.invocation
     }
 
     pub fn paths(&self) -> &[PathBuf] {
@@ -288,14 +296,14 @@ impl EvidenceSource {
         selection: &Selection,
         purpose: Purpose,
         reporter: &Reporter,
-    ) -> Result<Option<Replay>, Error> {
-        self.prepare(selection, reporter, |opened| opened.replay(&self.flags.plan(selection, purpose)?, reporter))
+    ) -> Result<Option<Replay>, CommandError> {
+        self.prepare(selection, reporter, |opened| Ok(opened.replay(&self.flags.plan(selection, purpose)?, reporter)?))
     }
 
     /// Does what [`EvidenceSource::replay`] does, with a range that can reach the entries with reconstructed counts.
-    pub fn replay_counts(&self, selection: &Selection, reporter: &Reporter) -> Result<Option<Replay>, Error> {
+    pub fn replay_counts(&self, selection: &Selection, reporter: &Reporter) -> Result<Option<Replay>, CommandError> {
         let plan = self.flags.plan(selection, Purpose::History)?;
-        self.prepare(selection, reporter, |opened| opened.replay_counts(&plan, reporter))
+        self.prepare(selection, reporter, |opened| Ok(opened.replay_counts(&plan, reporter)?))
     }
 
     /// Does what [`EvidenceSource::replay`] does, with a plan and options of the caller's.
@@ -305,15 +313,15 @@ impl EvidenceSource {
         plan: &ReplayPlan,
         options: StartOptions<'_>,
         reporter: &Reporter,
-    ) -> Result<Option<Replay>, Error> {
-        self.prepare(selection, reporter, |opened| opened.start(plan, options, reporter))
+    ) -> Result<Option<Replay>, CommandError> {
+        self.prepare(selection, reporter, |opened| Ok(opened.start(plan, options, reporter)?))
     }
 
     /// Replays to the end of the range, for an answer that shows only the rows of that state and not the version.
-    pub fn replay_to_state(&self, selection: &Selection, reporter: &Reporter) -> Result<Option<Replay>, Error> {
+    pub fn replay_to_state(&self, selection: &Selection, reporter: &Reporter) -> Result<Option<Replay>, CommandError> {
         let options = StartOptions { infers_lazily: true, ..StartOptions::default() };
         let start =
-            |opened: ReplaySource| opened.start(&self.flags.plan(selection, Purpose::State)?, options, reporter);
+            |opened: ReplaySource| Ok(opened.start(&self.flags.plan(selection, Purpose::State)?, options, reporter)?);
         let Some(mut replay) = self.prepare(selection, reporter, start)? else { return Ok(None) };
         // Without subscribers, a refuted trial leaves nothing to discard.
         reporter.try_rules(&mut replay, &mut [])?;
@@ -325,8 +333,8 @@ impl EvidenceSource {
         &self,
         selection: &Selection,
         reporter: &Reporter,
-        start: impl FnOnce(ReplaySource) -> Result<Option<Replay>, Error>,
-    ) -> Result<Option<Replay>, Error> {
+        start: impl FnOnce(ReplaySource) -> Result<Option<Replay>, CommandError>,
+    ) -> Result<Option<Replay>, CommandError> {
         let opened = self.open(&selection.types, reporter)?;
         selection.filter.check(&opened.evidence)?;
         let mut replay = self.advise_on_gaps(start(opened), reporter)?;
@@ -337,10 +345,10 @@ impl EvidenceSource {
     }
 
     /// Adds the advice for a JSON log with gaps to the error of starting its replay, or else gives it as a warning.
-    pub fn advise_on_gaps<T>(&self, started: Result<T, Error>, reporter: &Reporter) -> Result<T, Error> {
+    pub fn advise_on_gaps<T>(&self, started: Result<T, CommandError>, reporter: &Reporter) -> Result<T, CommandError> {
         let Some(Some(advice)) = self.advice_on_gaps.get() else { return started };
         match started {
-            Err(Error::OutOfEvidence(text)) => Err(Error::OutOfEvidence(format!("{text}; {advice}"))),
+            Err(error) if matches!(error.cause, Error::OutOfEvidence(_)) => Err(error.with_hint(advice)),
             Err(error) => Err(error),
             Ok(value) => {
                 reporter.warn_always(&format!("the log lacks entries; {advice}"));
@@ -350,22 +358,22 @@ impl EvidenceSource {
     }
 
     /// Prepares a replay that also reads the entries before its base, and checks the filter. The caller looks up a name.
-    pub fn replay_whole_log(&self, selection: &Selection, reporter: &Reporter) -> Result<Option<Replay>, Error> {
+    pub fn replay_whole_log(&self, selection: &Selection, reporter: &Reporter) -> Result<Option<Replay>, CommandError> {
         let plan = self.flags.plan(selection, Purpose::History)?;
         let opened = self.open(&selection.types, reporter)?;
         let replay =
             if self.is_cluster() { opened.replay(&plan, reporter) } else { opened.replay_whole_log(&plan, reporter) };
-        let replay = self.advise_on_gaps(replay, reporter)?;
+        let replay = self.advise_on_gaps(Ok(replay?), reporter)?;
         match &replay {
             Some(replay) => selection.filter.check(&replay.evidence)?,
-            None if self.is_cluster() => return Err(Error::OutOfEvidence("the cluster shows no job".into())),
+            None if self.is_cluster() => return Err(CommandError::out_of_evidence("the cluster shows no job")),
             None => {}
         }
         Ok(replay)
     }
 
     /// Looks up the name in the selection for `--follow`, which opens the log by itself.
-    pub fn look_up_name(&self, selection: &Selection, reporter: &Reporter) -> Result<(), Error> {
+    pub fn look_up_name(&self, selection: &Selection, reporter: &Reporter) -> Result<(), CommandError> {
         if selection.name.is_some() {
             self.replay(selection, Purpose::History, &reporter.muted())?;
         }
@@ -373,7 +381,7 @@ impl EvidenceSource {
     }
 
     /// Opens the evidence for a replay, as the options alter it. Of several servers, it takes the most up-to-date log.
-    pub fn open(&self, types: &MessageTypes, reporter: &Reporter) -> Result<ReplaySource, Error> {
+    pub fn open(&self, types: &MessageTypes, reporter: &Reporter) -> Result<ReplaySource, CommandError> {
         if let Some(answer) = self.cluster() {
             return Ok(ReplaySource { evidence: answer.take_evidence()?, proven: Index(0), altered: Vec::new() });
         }
@@ -386,8 +394,10 @@ impl EvidenceSource {
             }
             // An alteration drops the later snapshots, which still prove that entries were committed.
             [path] => ReplaySource::open(path, reporter)?,
-            _ if flags.salvage => return Err(Error::Usage("--salvage takes one PATH".into())),
-            _ if self.line.has(json_log::OPTION) => return Err(Error::Usage("--ignore-gaps takes one PATH".into())),
+            _ if flags.salvage => return Err(CommandError::usage("--salvage takes one PATH")),
+            _ if self.invocation.has(OptionId::IgnoreGaps) => {
+                return Err(CommandError::usage("--ignore-gaps takes one PATH"));
+            }
             paths => commitment::most_up_to_date(paths, reporter)?,
         };
         self.accept(&opened.evidence, reporter)?;
@@ -395,16 +405,16 @@ impl EvidenceSource {
             reporter.make_unsure();
         }
         opened.add_backups(&flags.backups.paths, reporter)?;
-        self.advice_on_gaps.get_or_init(|| json_log::advice_on_gaps(&opened.evidence, self.path(), &self.line));
+        self.advice_on_gaps.get_or_init(|| json_log::advice_on_gaps(&opened.evidence, self.path(), &self.invocation));
         if flags.committed_only {
             opened.leave_out_uncommitted(reporter)?;
         }
         opened.altered.extend(flags.appended.apply(&mut opened.evidence, types, reporter)?);
-        if self.line.has(json_log::OPTION) {
+        if self.invocation.has(OptionId::IgnoreGaps) {
             opened.ignore_gaps(reporter)?;
         }
         if let Some(excerpt) = opened.evidence.log.facts().excerpt {
-            json_log::state_assumptions(excerpt, &self.line, reporter);
+            json_log::state_assumptions(excerpt, &self.invocation, reporter);
         }
         opened.altered.extend(alterations.apply(&mut opened.evidence, reporter)?);
         self.are_files_empty.set(opened.evidence.log.bounds().is_none() && opened.evidence.snapshots.is_empty());
@@ -412,10 +422,10 @@ impl EvidenceSource {
     }
 
     /// Opens the files as they are.
-    pub fn open_unaltered(&self, reporter: &Reporter) -> Result<Evidence, Error> {
+    pub fn open_unaltered(&self, reporter: &Reporter) -> Result<Evidence, CommandError> {
         let evidence = replay::open(self.path())?;
         self.accept(&evidence, reporter)?;
-        self.advice_on_gaps.get_or_init(|| json_log::advice_on_gaps(&evidence, self.path(), &self.line));
+        self.advice_on_gaps.get_or_init(|| json_log::advice_on_gaps(&evidence, self.path(), &self.invocation));
         for note in &evidence.window.notes {
             reporter.note(note.as_str());
         }
@@ -423,29 +433,29 @@ impl EvidenceSource {
     }
 
     /// Opens the files as they are, with a carver for the entries that the log has dropped.
-    pub fn open_to_carve(&self, reporter: &Reporter) -> Result<(Evidence, Option<Carver>), Error> {
+    pub fn open_to_carve(&self, reporter: &Reporter) -> Result<(Evidence, Option<Carver>), CommandError> {
         let (evidence, carver) = evidence::salvage::open(self.path(), number_of)?;
         for note in &evidence.window.notes {
             reporter.note(note.as_str());
         }
-        identity::warn(&evidence, &self.line, reporter);
+        identity::warn(&evidence, &self.invocation, reporter);
         Ok((evidence, carver))
     }
 
     /// Opens the log of each server.
-    pub fn open_servers(&self, reporter: &Reporter) -> Result<Vec<ServerLog>, Error> {
+    pub fn open_servers(&self, reporter: &Reporter) -> Result<Vec<ServerLog>, CommandError> {
         let servers = commitment::open(&self.paths, reporter)?;
         servers.iter().try_for_each(|server| self.accept(&server.evidence, reporter))?;
         Ok(servers)
     }
 
     /// Checks that the command and its options suit the files that were opened, and warns of a change of identity.
-    fn accept(&self, evidence: &Evidence, reporter: &Reporter) -> Result<(), Error> {
-        if !self.line.has_ability(Ability::ReadsBundle) {
+    fn accept(&self, evidence: &Evidence, reporter: &Reporter) -> Result<(), CommandError> {
+        if !self.invocation.command.reads_bundle {
             partial::require_specifications(evidence)?;
         }
-        if !self.line.has("follow") {
-            identity::warn(evidence, &self.line, reporter);
+        if !self.invocation.has(OptionId::Follow) {
+            identity::warn(evidence, &self.invocation, reporter);
         }
         json_log::note_losses(evidence, reporter);
         let has_entries = evidence.log.bounds().is_some() || !self.flags.appended.append.is_empty();
@@ -453,21 +463,22 @@ impl EvidenceSource {
         self.check_options(if is_state { SourceKind::State } else { SourceKind::Log }, reporter)
     }
 
-    fn check_options(&self, kind: SourceKind, reporter: &Reporter) -> Result<(), Error> {
+    fn check_options(&self, kind: SourceKind, reporter: &Reporter) -> Result<(), CommandError> {
         if self.are_options_checked.replace(true) {
             return Ok(());
         }
-        self.line.check(kind, reporter)
+        self.invocation.check(kind, reporter)
     }
 }
 
-fn refusal_of_ledger(path: &Path) -> Error {
-    let mut others: Vec<_> = Ability::ReadsLedger.commands().collect();
+fn refusal_of_ledger(path: &Path) -> CommandError {
+    let readers = COMMANDS.iter().filter(|command| command.reads_ledger);
+    let mut others: Vec<_> = readers.map(|command| command.name).collect();
     let last = others.pop().unwrap_or_default();
-    Error::from(OperandMistake {
-        kind: OperandFlaw::Ledger,
-        complaint: format!("{}: this is a ledger, but this command needs a raft log or a backup", path.display()),
-        advice: Some(format!("to read a ledger, use `{}` or `{last}`", others.join("`, `"))),
+    CommandError::from(OperandError {
+        mistake: Mistake::Ledger,
+        message: format!("{}: this is a ledger, but this command needs a raft log or a backup", path.display()),
+        hint: Some(format!("to read a ledger, use `{}` or `{last}`", others.join("`, `"))),
     })
 }
 

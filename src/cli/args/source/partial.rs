@@ -1,22 +1,22 @@
 //! What commands say of a printed state or a debug bundle, apart from the line that `audit` and `doctor` print.
 
 use raftscope::cluster::coverage::{self, QuestionScope};
-use raftscope::error::Error;
 use raftscope::evidence::Evidence;
 use raftscope::evidence::coverage::PartialSource;
 use raftscope::fsm::state::State;
 use raftscope::fsm::table::TableName;
 use raftscope::support::shell::quote;
 
+use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
 /// Fails if the evidence has only stubs of jobs, from which a command would read empty specifications.
-pub fn require_specifications(evidence: &Evidence) -> Result<(), Error> {
+pub fn require_specifications(evidence: &Evidence) -> Result<(), CommandError> {
     let Some(coverage) = evidence.coverage() else { return Ok(()) };
     if coverage.source != PartialSource::Bundle && !coverage.of(TableName::Jobs).stubs {
         return Ok(());
     }
-    Err(Error::Usage(format!(
+    Err(CommandError::usage(format!(
         "{}: this {} has no job specifications, so only `raftscope audit`, `state` and `info` can read it; for other \
          commands, take a backup with `nomad operator snapshot save`, or give a server's data directory",
         quote(&evidence.window.path),
@@ -25,11 +25,11 @@ pub fn require_specifications(evidence: &Evidence) -> Result<(), Error> {
 }
 
 /// Fails if the evidence lacks one of these tables, which `asker` would otherwise take for empty.
-pub fn require_tables(state: &State, tables: &[TableName], asker: &str) -> Result<(), Error> {
+pub fn require_tables(state: &State, tables: &[TableName], asker: &str) -> Result<(), CommandError> {
     let Some(coverage) = state.coverage() else { return Ok(()) };
     let missing: Vec<_> = tables.iter().copied().filter(|table| coverage.of(*table).is_missing()).collect();
     coverage::tables_in_words(coverage, &missing)
-        .map_or(Ok(()), |lack| Err(Error::OutOfEvidence(format!("{asker}: {lack}"))))
+        .map_or(Ok(()), |lack| Err(CommandError::out_of_evidence(format!("{asker}: {lack}"))))
 }
 
 /// Returns what messages call evidence that has a state and no entries, and `None` for a log.

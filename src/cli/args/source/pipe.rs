@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::options::CommandLine;
+use crate::cli::args::invocation::Invocation;
 use crate::cli::output::terminal::Reporter;
 
 pub fn is_pipe(path: &Path) -> bool {
@@ -22,8 +22,8 @@ pub fn explain_suggestions(path: &Path, reporter: &Reporter) {
 }
 
 /// Says how to read standard input, if it is a pipe and no PATH was given.
-pub(super) fn note_if_ignored(paths: &[PathBuf], line: &CommandLine, reporter: &Reporter) {
-    if paths == [Path::new(".")] && !line.names_current_dir && is_stdin_piped() {
+pub(super) fn note_if_ignored(paths: &[PathBuf], invocation: &Invocation, reporter: &Reporter) {
+    if paths == [Path::new(".")] && !invocation.names_current_dir && is_stdin_piped() {
         reporter.note("reading the current directory; to read standard input, give `-` as PATH");
     }
 }

@@ -7,7 +7,6 @@ use std::path::Path;
 
 use jiff::Timestamp;
 use raftscope::entry::message_type::number_of;
-use raftscope::error::Error;
 use raftscope::evidence::salvage::{self, Carver};
 use raftscope::evidence::window::{StoreKind, TermSpan};
 use raftscope::evidence::{Damage, EvidenceError, Log, LogLayer, LogSink, LogType, Record, Scanned};
@@ -15,12 +14,13 @@ use raftscope::replay::{Replay, ReplaySource, committed};
 use raftscope::types::{Index, IndexSpan, Term};
 
 use crate::cli::commands::logs::salvage::{NOTHING_TO_CARVE, OVERTAKEN};
+use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
 const EVERYTHING: RangeInclusive<Index> = Index(0)..=Index(u64::MAX);
 
 /// Like [`ReplaySource::open`], with carved entries in the log.
-pub fn open(path: &Path, reporter: &Reporter) -> Result<ReplaySource, Error> {
+pub fn open(path: &Path, reporter: &Reporter) -> Result<ReplaySource, CommandError> {
     let (mut evidence, carver) = salvage::open(path, number_of)?;
     for note in &evidence.window.notes {
         reporter.note(note.as_str());

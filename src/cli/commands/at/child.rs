@@ -20,6 +20,7 @@ use signal_hook::iterator::SignalsInfo;
 use signal_hook::iterator::exfiltrator::WithOrigin;
 
 use super::AtCommand;
+use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
 type Signals = SignalsInfo<WithOrigin>;
@@ -67,7 +68,7 @@ pub fn run_with_api(at: &AtCommand, replay: Replay, redactor: Redactor, reporter
     Ok(match ended.map_err(failed)? {
         Ok(status) => status.code().unwrap_or_else(|| 128 + status.signal().unwrap_or_default()),
         Err(error) => {
-            reporter.error(&Error::Usage(format!("cannot run {}: {error}", program.display())));
+            reporter.error(&CommandError::usage(format!("cannot run {}: {error}", program.display())));
             if error.kind() == ErrorKind::NotFound { 127 } else { 126 }
         }
     })

@@ -12,18 +12,18 @@ use std::path::PathBuf;
 use clap::Args;
 use raftscope::cluster::words::times;
 use raftscope::entry::redact::Redactor;
-use raftscope::error::Error;
 use raftscope::replay::clock::EntryTime;
 use raftscope::replay::range::Range;
 use raftscope::replay::{Purpose, Replay};
 use raftscope::types::Index;
 
 use crate::cli::args::flags::TypeNames;
+use crate::cli::args::invocation::Invocation;
 use crate::cli::args::operands;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::options::CommandLine;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 #[cfg(unix)]
@@ -63,15 +63,15 @@ pub struct AtCommand {
 }
 
 impl AtCommand {
-    pub fn run(self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         if self.operands.len() > 2 {
             let text = "at takes one MOMENT and one PATH; quote a time with spaces, and put -- before the command";
-            return Err(Error::Usage(text.into()));
+            return Err(CommandError::usage(text));
         }
         let ([moment], path) = operands::split("at", &self.operands, ["MOMENT"])?;
         let moment = operands::moment("at", "MOMENT", &moment)?;
         let range = Range { since: None, until: Some(moment) };
-        let source = EvidenceSource::at(line, &self.replay, &path, reporter)?;
+        let source = EvidenceSource::at(invocation, &self.replay, &path, reporter)?;
         let opened = source.open(&self.types.0, reporter)?;
         let log = &*opened.evidence.log;
         if let Some((_, last)) = log.bounds()
@@ -79,11 +79,11 @@ impl AtCommand {
             && moment.is_past_end(log, last)?
         {
             let text = "the log ends before that time, so nothing ran; write -1 for the last entry";
-            return Err(Error::OutOfEvidence(text.into()));
+            return Err(CommandError::out_of_evidence(text));
         }
         let plan = self.replay.plan(&Selection::within(range, &self.types.0), Purpose::State)?;
         let mut replay =
-            opened.replay(&plan, reporter)?.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
+            opened.replay(&plan, reporter)?.ok_or_else(|| CommandError::out_of_evidence("the log is empty"))?;
         crate::cli::args::source::partial::note_missing_tables(replay.state(), reporter);
         reporter.run(&mut replay, &mut [])?;
         for reason in replay.reached.reasons() {
@@ -92,7 +92,7 @@ impl AtCommand {
         let reached = replay.reached.index;
         let asked = replay.range.1;
         if reached < asked && !self.replay.allow_incomplete {
-            return Err(Error::OutOfEvidence(format!(
+            return Err(CommandError::out_of_evidence(format!(
                 "the replay stops at entry {reached}, before {asked}; --allow-incomplete serves that state"
             )));
         }
@@ -113,12 +113,12 @@ impl AtCommand {
 }
 
 /// `entry 1609`, with its time if the log has one.
-pub fn entry_words(replay: &Replay, index: Index) -> Result<String, Error> {
+pub fn entry_words(replay: &Replay, index: Index) -> Result<String, CommandError> {
     let time = EntryTime::at(&*replay.evidence.log, index)?.map(|at| format!(" ({})", times::of_entry(at)));
     Ok(format!("entry {index}{}", time.unwrap_or_default()))
 }
 
 #[cfg(not(unix))]
-fn run_with_api(_: &AtCommand, _: Replay, _: Redactor, _: &Reporter) -> Result<i32, Error> {
-    Err(Error::Usage("at needs Unix sockets; use `raftscope state` on this system".into()))
+fn run_with_api(_: &AtCommand, _: Replay, _: Redactor, _: &Reporter) -> Result<i32, CommandError> {
+    Err(CommandError::usage("at needs Unix sockets; use `raftscope state` on this system"))
 }

@@ -12,11 +12,12 @@ use raftscope::types::Index;
 use super::AuditCommand;
 use super::follow::{FindingLines, INTERVAL};
 use crate::cli::commands::follow::check_format;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
 impl AuditCommand {
-    pub(super) fn follow_log(&self, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
+    pub(super) fn follow_log(&self, path: &Path, reporter: &Reporter) -> Result<Exit, CommandError> {
         check_format(&self.output, "findings")?;
         let reporter = &reporter.immediate();
         let plan = self.replay.follow_plan(&self.selection)?;

@@ -24,6 +24,7 @@ use super::print::COLUMNS;
 use super::{AuditCommand, text};
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::commands::follow::{self, StopSignal};
+use crate::cli::error::CommandError;
 use crate::cli::legacy::baseline;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -40,13 +41,13 @@ pub fn on_each_change(
     interval: Duration,
     paths: &[PathBuf],
     reporter: &Reporter,
-    mut look: impl FnMut(LogEnds) -> Result<Option<Exit>, Error>,
-) -> Result<Exit, Error> {
+    mut look: impl FnMut(LogEnds) -> Result<Option<Exit>, CommandError>,
+) -> Result<Exit, CommandError> {
     pager::never();
     let signal = StopSignal::listen()?;
     let end = || {
         let ends = paths.iter().map(|path| evidence::last_entry(path)).collect::<Result<Vec<_>, _>>()?;
-        Ok::<_, Error>(ends.into_iter().flatten().max_by_key(|end| (end.term, end.index)))
+        Ok::<_, CommandError>(ends.into_iter().flatten().max_by_key(|end| (end.term, end.index)))
     };
     // Before the first look: what comes in between is looked at again.
     let mut last = end()?;
@@ -63,7 +64,7 @@ pub fn on_each_change(
         });
         // A server may restart, or write too fast for one read.
         let words = match looked {
-            Err(error @ Error::Output(_)) => return Err(error),
+            Err(error) if matches!(error.cause, Error::Output(_)) => return Err(error),
             looked => looked.err().map(|error| error.to_string()),
         };
         if let Some(words) = words.as_ref().filter(|_| words != failure) {
@@ -75,7 +76,7 @@ pub fn on_each_change(
 }
 
 impl AuditCommand {
-    pub(super) fn follow(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
+    pub(super) fn follow(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, CommandError> {
         if let [path] = source.paths()
             && self.replay.can_continue(self.selection.range)
         {
@@ -83,15 +84,15 @@ impl AuditCommand {
             return self.follow_log(path, reporter);
         }
         if self.db.is_some() {
-            return Err(Error::Usage("--follow --db records one server's log; give one PATH and no --until".into()));
+            return Err(CommandError::usage("--follow --db records one server's log; give one PATH and no --until"));
         }
         if source.paths().iter().any(|path| path.as_os_str() == "-") {
-            return Err(Error::Usage("--follow cannot watch standard input; give the server's directory".into()));
+            return Err(CommandError::usage("--follow cannot watch standard input; give the server's directory"));
         }
         self.audit_each_change(source, &if reporter.is_quiet() { reporter.muted() } else { reporter.clone() })
     }
 
-    fn audit_each_change(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
+    fn audit_each_change(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, CommandError> {
         follow::check_format(&self.output, "findings")?;
         let mut last: Option<AuditAnswer> = None;
         let mut findings = FindingLines::new(&self.output, self.fail_on);
@@ -148,9 +149,9 @@ impl<'o> FindingLines<'o> {
         FindingLines { output, fail_on, feed: FindingFeed::default(), refusals: HarmlessRefusals::default() }
     }
 
-    pub fn summary(&self, verdict: ScopedVerdict<'_>, reporter: &Reporter) -> Result<(), Error> {
+    pub fn summary(&self, verdict: ScopedVerdict<'_>, reporter: &Reporter) -> Result<(), CommandError> {
         if self.output.style.format == Format::Table {
-            return self.output.ready_text(&text::summary(verdict, &self.output.style));
+            return Ok(self.output.ready_text(&text::summary(verdict, &self.output.style))?);
         }
         // Each line of stdout is a finding.
         for line in verdict.lines() {
@@ -167,7 +168,7 @@ impl<'o> FindingLines<'o> {
         if output.style.format != Format::Table {
             let new = report.all_findings().into_iter().filter(|finding| is_new(finding));
             let new: Vec<_> = new.map(|finding| FindingJson::new(finding, answer.negative_children())).collect();
-            return if new.is_empty() { Ok(()) } else { output.records(COLUMNS, &new) };
+            return if new.is_empty() { Ok(()) } else { Ok(output.records(COLUMNS, &new)?) };
         }
         let mut new: Vec<&Fault> = Vec::new();
         let mut updates = String::new();
@@ -194,7 +195,7 @@ impl<'o> FindingLines<'o> {
         for sentence in &folded {
             text::line(&mut text, 0, sentence, &output.style);
         }
-        if text.is_empty() { Ok(()) } else { output.ready_text(&text) }
+        if text.is_empty() { Ok(()) } else { Ok(output.ready_text(&text)?) }
     }
 }
 

@@ -12,10 +12,12 @@ use raftscope::replay::{self, Purpose};
 use raftscope::run::auditor::{AuditAnswer, AuditRequest, AuditSource, OtherCopies, audit};
 use raftscope::support::shell::quote;
 
+use crate::cli::args::invocation::Invocation;
+use crate::cli::args::invocation::OptionId;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::source::live::LiveNeed;
-use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::{EvidenceSource, SourceRequest, ledger};
+use crate::cli::error::CommandError;
 use crate::cli::legacy::preview::ReconcilePreview;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
@@ -36,22 +38,22 @@ struct AuditOutcome {
 }
 
 impl AuditCommand {
-    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         self.selection.add_namespace(&self.namespace);
-        let request = SourceRequest::new(line, &self.replay, &self.paths, OperandForm::JobAndServers);
+        let request = SourceRequest::new(invocation, &self.replay, &self.paths, OperandForm::JobAndServers);
         let source = request.or_cluster(&self.live, LiveNeed::Counts).resolve(&mut self.selection, reporter)?;
         self.run_on(&source, reporter)
     }
 
-    pub fn run_on(self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run_on(self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, CommandError> {
         if self.selection.filter.needs_status() {
             reporter.note(
                 "status= matches the status that the guilty entry gave a child, and not a job's present status; \
                  `raftscope timeline` filters by that",
             );
         }
-        if !source.line().has("metrics-listen") {
-            source.line().warn_of_unused(&["metrics-limit"], "without --metrics-listen", reporter);
+        if !source.invocation().has(OptionId::MetricsListen) {
+            source.invocation().warn_of_unused(&[OptionId::MetricsLimit], "without --metrics-listen", reporter);
         }
         if self.follow {
             return self.follow(source, reporter);
@@ -87,7 +89,7 @@ impl AuditCommand {
     }
 
     /// Opens the evidence, and has the library audit it.
-    fn ask(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<AuditOutcome, Error> {
+    fn ask(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<AuditOutcome, CommandError> {
         if let Some(file) = source.ledger() {
             let answer = match ledger::asked_counts(file, &self.selection, &self.replay, reporter)? {
                 Some(counts) => audit(AuditSource::Ledger(&counts), &self.request(), reporter)?,
@@ -118,16 +120,16 @@ impl AuditCommand {
 }
 
 /// Adds the command that works to the error of several paths, if one of them is a state that answers by itself.
-fn suggest_state(error: Error, paths: &[PathBuf]) -> Error {
+fn suggest_state(error: CommandError, paths: &[PathBuf]) -> CommandError {
     let is_state = |path: &&PathBuf| {
         replay::open(path).is_ok_and(|evidence| evidence.log.bounds().is_none() && !evidence.snapshots.is_empty())
     };
-    if let Error::OutOfEvidence(text) = &error
+    if matches!(error.cause, Error::OutOfEvidence(_))
         && paths.len() > 1
         && let Some(state) = paths.iter().find(is_state)
     {
         let command = format!("raftscope audit {}", quote(&state.to_string_lossy()));
-        return Error::OutOfEvidence(format!("{text}; to check the state alone, run `{command}`"));
+        return error.with_hint(format!("to check the state alone, run `{command}`"));
     }
     error
 }

@@ -3,7 +3,6 @@
 use std::path::{Path, PathBuf};
 
 use raftscope::cluster::coverage::tables_in_words;
-use raftscope::error::Error;
 use raftscope::fsm::state::State;
 use raftscope::fsm::table::TableName;
 use raftscope::query::questions::diff::{self, DiffSide};
@@ -15,11 +14,12 @@ use raftscope::rows::LogBodies;
 use super::sides::{self, ComparedState};
 use super::{DiffCommand, overview};
 use crate::cli::args::ask::is_spelled_as_path;
+use crate::cli::args::invocation::Invocation;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::EvidenceSource;
-use crate::cli::args::source::options::CommandLine;
 use crate::cli::commands::at::entry_words;
 use crate::cli::commands::state::tables;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
@@ -55,12 +55,12 @@ impl DiffCommand {
     pub(super) fn compare_evidence(
         &self,
         [a, b]: [&Path; 2],
-        line: &CommandLine,
+        invocation: &Invocation,
         reporter: &Reporter,
-    ) -> Result<Exit, Error> {
+    ) -> Result<Exit, CommandError> {
         self.refuse_range()?;
-        let mut old = self.last_state(a, line, reporter)?;
-        let mut new = self.last_state(b, line, reporter)?;
+        let mut old = self.last_state(a, invocation, reporter)?;
+        let mut new = self.last_state(b, invocation, reporter)?;
         let rows = &self.selection;
         // A job that came or went is in only one of them.
         rows.filter.check(&old.evidence).or_else(|_| rows.filter.check(&new.evidence))?;
@@ -115,11 +115,15 @@ impl DiffCommand {
         if self.tables.is_empty() { is_whole(&TableName::Jobs) } else { self.tables.iter().all(is_whole) }
     }
 
-    fn last_state(&self, path: &Path, line: &CommandLine, reporter: &Reporter) -> Result<Replay, Error> {
+    fn last_state(&self, path: &Path, invocation: &Invocation, reporter: &Reporter) -> Result<Replay, CommandError> {
         let everything = Selection::within(Range::default(), &self.selection.types);
-        let replay =
-            EvidenceSource::at(line, &self.replay, path, reporter)?.replay(&everything, Purpose::State, reporter)?;
-        let mut replay = replay.ok_or_else(|| Error::OutOfEvidence(format!("{}: the log is empty", path.display())))?;
+        let replay = EvidenceSource::at(invocation, &self.replay, path, reporter)?.replay(
+            &everything,
+            Purpose::State,
+            reporter,
+        )?;
+        let mut replay =
+            replay.ok_or_else(|| CommandError::out_of_evidence(format!("{}: the log is empty", path.display())))?;
         reporter.run(&mut replay, &mut [])?;
         Ok(replay)
     }

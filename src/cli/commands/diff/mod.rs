@@ -14,7 +14,6 @@ use clap::Args;
 use raftscope::cluster::words::{counted, times};
 use raftscope::entry::message_type::short;
 use raftscope::entry::redact::Redactor;
-use raftscope::error::Error;
 use raftscope::fsm::table::TableName;
 use raftscope::query::questions::changes::ChangeLine;
 use raftscope::query::questions::diff::{self, PatchOperation, StateChange};
@@ -29,12 +28,14 @@ use serde::Serialize;
 use super::at::entry_words;
 use super::state::{RowChoice, tables};
 use crate::cli::args::ask::AskedName;
+use crate::cli::args::invocation::Invocation;
+use crate::cli::args::invocation::OptionId;
 use crate::cli::args::operands;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::SourceRequest;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::options::CommandLine;
+use crate::cli::error::CommandError;
 use crate::cli::legacy::diff::{JobApart, jobs_apart};
 use crate::cli::output::changes;
 use crate::cli::output::exit::Exit;
@@ -95,43 +96,43 @@ pub struct DiffCommand {
 }
 
 impl DiffCommand {
-    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         match self.replay.rules.len() {
             0 | 1 => {
                 evidence::put_moments_first(&mut self.operands);
                 let (job, paths) = evidence::job_and_rest(&self.operands);
-                let Some(paths) = evidence::two_paths(paths) else { return self.compare_indexes(line, reporter) };
+                let Some(paths) = evidence::two_paths(paths) else { return self.compare_indexes(invocation, reporter) };
                 if let Some(job) = job {
                     self.selection.name = Some(AskedName::new("diff", job)?.of_job(None));
                 }
-                self.compare_evidence(paths, line, reporter)
+                self.compare_evidence(paths, invocation, reporter)
             }
-            2 => self.compare_rules(line, reporter),
-            _ => Err(Error::Usage("diff: --rules is given more than twice; give it twice".into())),
+            2 => self.compare_rules(invocation, reporter),
+            _ => Err(CommandError::usage("diff: --rules is given more than twice; give it twice")),
         }
     }
 
-    fn refuse_range(&self) -> Result<(), Error> {
+    fn refuse_range(&self) -> Result<(), CommandError> {
         let range = self.selection.range;
         if range.since.or(range.until).is_some() {
-            return Err(Error::Usage("diff: A and B are the range; leave the range options out".into()));
+            return Err(CommandError::usage("diff: A and B are the range; leave the range options out"));
         }
         Ok(())
     }
 
-    fn compare_indexes(&mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    fn compare_indexes(&mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         if self.replay.rules.is_empty() && self.operands.len() < 2 {
             let text = "diff: name two moments, as in `diff 1608 1609 PATH` or `diff 15:30 15:40 PATH`, or two backups, or give --rules twice";
-            return Err(Error::Usage(text.into()));
+            return Err(CommandError::usage(text));
         }
         let ([a, b], rest) = operands::split_off("diff", &self.operands, ["A", "B"])?;
         self.refuse_range()?;
         let ends = [operands::moment("diff", "A", &a)?, operands::moment("diff", "B", &b)?];
-        let request = SourceRequest::new(line, &self.replay, rest, OperandForm::Job);
+        let request = SourceRequest::new(invocation, &self.replay, rest, OperandForm::Job);
         let source = request.resolve(&mut self.selection, reporter)?;
         let tables = tables(&self.tables);
         let replay = source.replay(&self.selection, Purpose::History, reporter)?;
-        let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there are no entries to compare".into()))?;
+        let mut replay = replay.ok_or_else(|| CommandError::out_of_evidence("there are no entries to compare"))?;
         let [a, b] = ends.map(|end| operands::resolve(end, &mut replay, reporter));
         let a = a?;
         let b = b?;
@@ -159,12 +160,12 @@ impl DiffCommand {
         Ok(if are_equal { judged } else { Exit::Findings })
     }
 
-    fn print_changes(&self, mut changes: Vec<StateChange>, reporter: &Reporter) -> Result<(), Error> {
+    fn print_changes(&self, mut changes: Vec<StateChange>, reporter: &Reporter) -> Result<(), CommandError> {
         let limit = self.selection.max_rows();
         if self.output.style.format != Format::Table {
             changes.truncate(limit);
             let operations: Vec<PatchOperation> = changes.into_iter().map(PatchOperation::from).collect();
-            return self.output.records("op path value was table row", &operations);
+            return Ok(self.output.records("op path value was table row", &operations)?);
         }
         let all = changes.len();
         let line = |change| match change {
@@ -177,21 +178,21 @@ impl DiffCommand {
         Ok(())
     }
 
-    fn compare_rules(&mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
-        let line = &line.in_form("diff --rules A --rules B");
-        let request = SourceRequest::new(line, &self.replay, &self.operands, OperandForm::Job);
+    fn compare_rules(&mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
+        let invocation = &invocation.in_form("diff --rules A --rules B");
+        let request = SourceRequest::new(invocation, &self.replay, &self.operands, OperandForm::Job);
         let source = request.resolve(&mut self.selection, reporter)?;
-        line.warn_of_unused(
-            &["since", "from-index"],
+        invocation.warn_of_unused(
+            &[OptionId::Since, OptionId::FromIndex],
             "with two sets of rules, which are compared from the start",
             reporter,
         );
         let open = |rules, reporter| {
             let plan = self.replay.plan_with_rules(&self.selection, Purpose::History, rules);
             let replay = source.open(&self.selection.types, reporter)?.replay(&plan, reporter)?;
-            replay.ok_or_else(|| Error::OutOfEvidence("there are no entries to compare".into()))
+            replay.ok_or_else(|| CommandError::out_of_evidence("there are no entries to compare"))
         };
-        let [a, b] = self.replay.rules[..] else { return Err(Error::Internal("two rule books".into())) };
+        let [a, b] = self.replay.rules[..] else { return Err(CommandError::internal("two rule books")) };
         let mut replays = [open(a, reporter)?, open(b, &reporter.muted())?];
         self.selection.filter.check(&replays[0].evidence)?;
         self.selection.look_up_name(&mut replays[0])?;
@@ -219,7 +220,7 @@ impl DiffCommand {
         jobs: &[JobApart],
         replays: &[Replay; 2],
         reporter: &Reporter,
-    ) -> Result<(), Error> {
+    ) -> Result<(), CommandError> {
         let [a, b] = replays.each_ref().map(|replay| replay.chosen.rules.name());
         let is_table = self.output.style.format == Format::Table;
         let mut redactor = self.output.redactor_for(&replays.each_ref());
@@ -251,7 +252,7 @@ impl DiffCommand {
             let last_index = replays[0].last();
             let document =
                 RulesDocument { schema_version: 1, a: &a, b: &b, first, last_index, differences: &fields, jobs };
-            return self.output.document(&document);
+            return Ok(self.output.document(&document)?);
         }
         if is_table {
             let scope = if self.tables.is_empty() { "" } else { " in these tables" };
@@ -281,7 +282,7 @@ impl DiffCommand {
                 return Ok(());
             }
         }
-        self.output.rows(APART).write_all(&fields)
+        Ok(self.output.rows(APART).write_all(&fields)?)
     }
 }
 

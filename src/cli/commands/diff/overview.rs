@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use raftscope::error::Error;
 use raftscope::fsm::table::TableName;
 use raftscope::query::questions::changes::ChangeLine;
 use raftscope::query::questions::diff::StateChange;
@@ -10,6 +9,8 @@ use raftscope::render::text::{brief, visible};
 use raftscope::replay::Replay;
 use raftscope::rows::{self, LogBodies, RowId};
 use serde_json::Value;
+
+use crate::cli::error::CommandError;
 
 /// Fields that change along with any other.
 const BOOKKEEPING: &[&str] =
@@ -19,7 +20,7 @@ const MOST_LINES: usize = 40;
 const FIELDS_SHOWN: usize = 3;
 const LONGEST_VALUE: usize = 40;
 
-pub fn text(changes: &[StateChange], new: &Replay, limit: Option<usize>) -> Result<String, Error> {
+pub fn text(changes: &[StateChange], new: &Replay, limit: Option<usize>) -> Result<String, CommandError> {
     let bodies = LogBodies::of(&new.evidence);
     let mut names = Vec::new();
     for table in [TableName::Nodes, TableName::AclTokens, TableName::AclRoles, TableName::HostVolumes] {

@@ -3,7 +3,6 @@
 //! A row can begin or cease to match a filter. The JSON Patch then adds or removes it, because it leads from one filtered
 //! state to the other. The table must not call that row created or deleted, so it compares the row in both states.
 
-use raftscope::error::Error;
 use raftscope::fsm::table::TableName;
 use raftscope::query::questions::diff::{StateChange, TableRows};
 use raftscope::render::Format;
@@ -12,6 +11,7 @@ use raftscope::rows::{self, KeyedRow, RowId};
 
 use crate::cli::args::selection::Selection;
 use crate::cli::commands::state::RowChoice;
+use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
 /// The rows of one state.
@@ -22,7 +22,12 @@ pub struct ComparedState {
 }
 
 impl ComparedState {
-    pub fn new(replay: &Replay, tables: &[TableName], selection: &Selection, format: Format) -> Result<Self, Error> {
+    pub fn new(
+        replay: &Replay,
+        tables: &[TableName],
+        selection: &Selection,
+        format: Format,
+    ) -> Result<Self, CommandError> {
         let selected = RowChoice { rows: selection, replay, since: None }.choose(tables)?;
         let mut unfiltered = Vec::new();
         if format == Format::Table && !selection.filter.is_empty() {

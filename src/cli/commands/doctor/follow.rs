@@ -3,7 +3,6 @@
 use std::path::Path;
 
 use raftscope::doctor::{Doctor, DoctorReport, IncidentWatch};
-use raftscope::error::Error;
 use raftscope::render::Format;
 use raftscope::render::metrics::Observation;
 use raftscope::run::auditor::continuous::{GrowingLog, Turn};
@@ -15,13 +14,14 @@ use raftscope::types::Index;
 use super::text::ProblemText;
 use super::{COLUMNS, DoctorCommand};
 use crate::cli::commands::follow::check_format;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
 impl DoctorCommand {
-    pub(super) fn follow_log(&self, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
+    pub(super) fn follow_log(&self, path: &Path, reporter: &Reporter) -> Result<Exit, CommandError> {
         if self.output.wants_metrics {
-            return Err(Error::Usage("--format prometheus prints once; with --follow, use --metrics-listen".into()));
+            return Err(CommandError::usage("--format prometheus prints once; with --follow, use --metrics-listen"));
         }
         check_format(&self.output, "problems")?;
         let rows = &self.selection;
@@ -70,7 +70,7 @@ impl DoctorCommand {
         Ok(following.exit())
     }
 
-    fn print_news(&self, news: &DoctorReport, reporter: &Reporter) -> Result<(), Error> {
+    fn print_news(&self, news: &DoctorReport, reporter: &Reporter) -> Result<(), CommandError> {
         match self.output.style.format {
             _ if news.problems.is_empty() => Ok(()),
             Format::Table => {
@@ -80,9 +80,9 @@ impl DoctorCommand {
                 }
                 words.resolved();
                 words.news();
-                self.output.ready_text(&words.text)
+                Ok(self.output.ready_text(&words.text)?)
             }
-            _ => self.output.records(COLUMNS, &news.problems),
+            _ => Ok(self.output.records(COLUMNS, &news.problems)?),
         }
     }
 }

@@ -28,12 +28,14 @@ use serde::Serialize;
 
 use super::follow::metrics::MetricsFlags;
 use crate::cli::args::ask::AskFlags;
+use crate::cli::args::invocation::Invocation;
+use crate::cli::args::invocation::OptionId;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::{EarlierFailure, GateOptions, LiveAnswer, LiveFlag, LiveNeed, LiveOrigin};
-use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::{EvidenceSource, SourceRequest};
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::{Output, formats_and_metrics};
 use crate::cli::output::terminal::Reporter;
@@ -107,15 +109,15 @@ fn time_limit(text: &str) -> Result<Duration, &'static str> {
 }
 
 impl DoctorCommand {
-    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         self.selection.filter.take_objects();
         self.selection.takes_ids = !self.follow;
         self.selection.add_options(&self.ask);
         let request =
-            SourceRequest::new(line, &self.replay, &self.ask.operands, OperandForm::Name).without_origin_note();
+            SourceRequest::new(invocation, &self.replay, &self.ask.operands, OperandForm::Name).without_origin_note();
         let source = if let Some(limit) = self.wait {
             if self.output.wants_metrics {
-                return Err(Error::Usage("--wait cannot print metrics; leave out --format prometheus".into()));
+                return Err(CommandError::usage("--wait cannot print metrics; leave out --format prometheus"));
             }
             let options = GateOptions { limit, submitted: self.submitted.as_deref() };
             let (source, summary) = request.wait_for_deploy(options, &mut self.selection, reporter)?;
@@ -179,14 +181,22 @@ impl DoctorCommand {
     }
 
     fn warn_of_unused_options(&self, source: &EvidenceSource, reporter: &Reporter) {
-        let line = source.line();
+        let invocation = source.invocation();
         if self.output.wants_metrics {
-            line.warn_of_unused(&["all", "task-logs"], "with --format prometheus", reporter);
+            invocation.warn_of_unused(&[OptionId::All, OptionId::TaskLogs], "with --format prometheus", reporter);
         }
-        if !self.output.wants_metrics && !line.has("metrics-listen") {
-            line.warn_of_unused(&["metrics-limit"], "without --format prometheus or --metrics-listen", reporter);
+        if !self.output.wants_metrics && !invocation.has(OptionId::MetricsListen) {
+            invocation.warn_of_unused(
+                &[OptionId::MetricsLimit],
+                "without --format prometheus or --metrics-listen",
+                reporter,
+            );
         } else if source.ledger().is_none() {
-            line.warn_of_unused(&["unsafe-show-secrets"], "with metrics, which never hold a secret", reporter);
+            invocation.warn_of_unused(
+                &[OptionId::UnsafeShowSecrets],
+                "with metrics, which never hold a secret",
+                reporter,
+            );
         }
     }
 
@@ -223,7 +233,7 @@ impl DoctorCommand {
     }
 
     /// The metrics carry the verdict. A failure would keep cron from publishing them just when they matter.
-    fn print_metrics(&self, observation: &Observation) -> Result<Exit, Error> {
+    fn print_metrics(&self, observation: &Observation) -> Result<Exit, CommandError> {
         let limit = self.metrics.limit().min(self.selection.max_rows());
         self.output.ready_text(&metrics::text(observation, limit)?)?;
         Ok(Exit::Success)
@@ -235,7 +245,7 @@ impl DoctorCommand {
         live: LiveDetails<'_>,
         source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<Exit, Error> {
+    ) -> Result<Exit, CommandError> {
         let id = self.selection.id.get();
         if let Some(id) = id.filter(|_| diagnosis.unmatched_id == Some(UnmatchedId::Unknown)) {
             live.note_origin(reporter);
@@ -254,7 +264,7 @@ impl DoctorCommand {
         let listing = ProblemListing { all: self.all || id.is_some(), limit: self.selection.limit, live };
         let summary = match (listing.print(diagnosis, &self.output, reporter), &self.gate) {
             // `halt` in a jq expression must not turn a failed deploy into a success.
-            (Err(Error::Halt(0)), Some(gate)) => verdict_of(gate),
+            (Err(CommandError { cause: Error::Halt(0), .. }), Some(gate)) => verdict_of(gate),
             (printed, _) => printed?,
         };
         Ok(source.exit(summary))
@@ -308,7 +318,7 @@ impl ProblemListing<'_> {
         diagnosis: ClusterDiagnosis,
         output: &Output,
         reporter: &Reporter,
-    ) -> Result<AuditVerdict, Error> {
+    ) -> Result<AuditVerdict, CommandError> {
         let ClusterDiagnosis { mut report, unlisted, since, unmatched_id, .. } = diagnosis;
         if let Some(UnmatchedId::PageOf(object)) = unmatched_id {
             reporter.warn(format!("that page is named after {object}, but the evidence shows no problem of it"));

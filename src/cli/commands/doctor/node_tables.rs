@@ -1,12 +1,13 @@
 //! Lays out the comparison of each unplaced group with the nodes.
 
 use raftscope::doctor::{NodeTableRow, Problem};
-use raftscope::error::Error;
 use raftscope::render::table::{Heading, Table};
 use raftscope::render::text::visible;
 use raftscope::render::{Cell, Style};
 
-pub fn text(problems: &[Problem], style: &Style) -> Result<String, Error> {
+use crate::cli::error::CommandError;
+
+pub fn text(problems: &[Problem], style: &Style) -> Result<String, CommandError> {
     let headings =
         ["nodes", "unmet need", "what they have"].map(|text| Heading { text, is_number: false, is_spare: false });
     let mut text = String::new();

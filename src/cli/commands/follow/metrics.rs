@@ -1,9 +1,9 @@
 //! The flags for Prometheus metrics, which `doctor` and the recorder share.
 
 use clap::Args;
-use raftscope::error::Error;
 use raftscope::render::metrics::{DEFAULT_LIMIT, MetricsServer};
 
+use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
 #[derive(Args, Debug, Default)]
@@ -24,11 +24,11 @@ impl MetricsFlags {
     }
 
     /// `None` unless the user asked for a port.
-    pub fn serve(&self, reporter: &Reporter) -> Result<Option<MetricsServer>, Error> {
+    pub fn serve(&self, reporter: &Reporter) -> Result<Option<MetricsServer>, CommandError> {
         let Some(address) = &self.metrics_listen else { return Ok(None) };
         let server = MetricsServer::start(address, self.limit()).map_err(|error| {
             let hint = if error.kind() == std::io::ErrorKind::InvalidInput { "; try 127.0.0.1:9650" } else { "" };
-            Error::Usage(format!("cannot serve the metrics on `{address}`: {error}{hint}"))
+            CommandError::usage(format!("cannot serve the metrics on `{address}`: {error}{hint}"))
         })?;
         reporter.note(format!("serving metrics at http://{}/metrics", server.address()));
         Ok(Some(server))

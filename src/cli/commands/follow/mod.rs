@@ -26,6 +26,7 @@ use signal_hook::flag;
 
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::pager;
@@ -38,10 +39,10 @@ const INTERVAL: Duration = Duration::from_millis(200);
 const QUIET_INTERVAL: Duration = Duration::from_secs(1);
 
 /// `rows` is what the command prints, in the plural.
-pub fn check_format(output: &Output, rows: &str) -> Result<(), Error> {
+pub fn check_format(output: &Output, rows: &str) -> Result<(), CommandError> {
     match output.style.format {
         Format::Table | Format::Ndjson => Ok(()),
-        _ => Err(Error::Usage(format!("--follow prints {rows} as they come: use --format table or ndjson"))),
+        _ => Err(CommandError::usage(format!("--follow prints {rows} as they come: use --format table or ndjson"))),
     }
 }
 
@@ -51,17 +52,17 @@ impl ReplayFlags {
         self.skip.is_empty() && self.patch.is_empty() && self.appended.append.is_empty() && range.until.is_none()
     }
 
-    pub fn follow_plan(&self, selection: &Selection) -> Result<FollowPlan, Error> {
+    pub fn follow_plan(&self, selection: &Selection) -> Result<FollowPlan, CommandError> {
         if !self.can_continue(selection.range) {
             let text = "--follow reads the log as it grows; leave out --until, --skip, --patch and --append";
-            return Err(Error::Usage(text.into()));
+            return Err(CommandError::usage(text));
         }
         let replay = self.plan(selection, Purpose::History)?;
         Ok(FollowPlan { replay, whole_log: false, committed_only: self.committed_only })
     }
 
     /// Begins to follow a log with a replay, which can start from the backups.
-    pub fn follow(&self, path: &Path, plan: FollowPlan, reporter: &Reporter) -> Result<Following, Error> {
+    pub fn follow(&self, path: &Path, plan: FollowPlan, reporter: &Reporter) -> Result<Following, CommandError> {
         let mut following = Following::open(path, plan, reporter)?;
         following.follower.use_backups(&self.backups.paths);
         Ok(following)
@@ -72,14 +73,14 @@ impl ReplayFlags {
 pub struct StopSignal(Arc<AtomicUsize>);
 
 impl StopSignal {
-    pub fn listen() -> Result<Self, Error> {
+    pub fn listen() -> Result<Self, CommandError> {
         let received = Arc::new(AtomicUsize::new(0));
         let is_interrupted = Arc::new(AtomicBool::new(false));
         flag::register_conditional_shutdown(SIGINT, Exit::Interrupted as i32, is_interrupted.clone())
             .and_then(|_| flag::register(SIGINT, is_interrupted))
             .and_then(|_| flag::register_usize(SIGINT, received.clone(), SIGINT as usize))
             .and_then(|_| flag::register_usize(SIGTERM, received.clone(), SIGTERM as usize))
-            .map_err(|error| Error::Internal(format!("cannot listen for signals: {error}")))?;
+            .map_err(|error| CommandError::internal(format!("cannot listen for signals: {error}")))?;
         Ok(StopSignal(received))
     }
 
@@ -114,9 +115,9 @@ pub struct Following {
 }
 
 impl Following {
-    pub fn open(path: &Path, plan: FollowPlan, reporter: &Reporter) -> Result<Self, Error> {
+    pub fn open(path: &Path, plan: FollowPlan, reporter: &Reporter) -> Result<Self, CommandError> {
         if crate::cli::args::source::pipe::is_pipe(path) {
-            return Err(Error::Usage("--follow cannot watch standard input; give the server's directory".into()));
+            return Err(CommandError::usage("--follow cannot watch standard input; give the server's directory"));
         }
         pager::never();
         Ok(Following {
@@ -164,7 +165,11 @@ impl Following {
     }
 
     /// Replays the next entries. False when the replay has to start over, and after a signal.
-    pub fn advance(&mut self, replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]) -> Result<bool, Error> {
+    pub fn advance(
+        &mut self,
+        replay: &mut Replay,
+        subscribers: &mut [&mut dyn Subscriber],
+    ) -> Result<bool, CommandError> {
         while let Some(turn) = self.advance_or_wait(replay, subscribers)? {
             if turn == Turn::Grew {
                 return Ok(true);
@@ -174,7 +179,7 @@ impl Following {
     }
 
     /// The next entries, without a replay. `None` after a signal.
-    pub fn entries(&mut self) -> Result<Option<NewEntries>, Error> {
+    pub fn entries(&mut self) -> Result<Option<NewEntries>, CommandError> {
         while self.await_turn() {
             if let Some(entries) = self.follower.entries(&self.reporter)? {
                 return Ok(Some(entries));

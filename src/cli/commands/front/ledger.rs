@@ -5,7 +5,6 @@ use std::path::Path;
 use raftscope::audit::report::AuditVerdict;
 use raftscope::cluster::words::times::TimeStyle;
 use raftscope::doctor::{DoctorReport, Problem};
-use raftscope::error::Error;
 use raftscope::ledger::LedgerFile;
 use raftscope::render::Format;
 use raftscope::run::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, diagnose};
@@ -15,6 +14,7 @@ use super::FrontPage;
 use crate::cli::args::source::ledger;
 use crate::cli::commands::doctor::tally::ProblemTally;
 use crate::cli::commands::doctor::text::ProblemText;
+use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
 impl FrontPage {
@@ -23,7 +23,7 @@ impl FrontPage {
         ledger: &LedgerFile,
         path: &Path,
         reporter: &Reporter,
-    ) -> Result<AuditVerdict, Error> {
+    ) -> Result<AuditVerdict, CommandError> {
         let span = &ledger::asked_span(ledger, &self.selection, &self.replay, reporter)?;
         let source = DiagnosisSource::Ledger { ledger, span, has_ended_too: false };
         let question = DiagnosisQuestion::about_problems(&self.selection.filter, path);

@@ -6,14 +6,11 @@
 mod changes;
 mod ledger;
 
-use std::path::PathBuf;
-
-use clap::Parser;
+use clap::Args;
 use raftscope::audit::answer::json::AnswerJson;
 use raftscope::audit::report::{AuditVerdict, FailOn};
 use raftscope::cluster::words::{counted, times};
 use raftscope::doctor::Problem;
-use raftscope::error::Error;
 use raftscope::query::history::{ActHistory, Wanted};
 use raftscope::render::Format;
 use raftscope::replay::Purpose;
@@ -26,23 +23,21 @@ use serde::Serialize;
 
 use super::audit::text;
 use super::doctor::text::ProblemText;
-use crate::cli::args::flags::MessageFlags;
+use crate::cli::args::invocation::Invocation;
+use crate::cli::args::invocation::OptionId;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::paths::PathArg;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::{SourceRequest, pipe};
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
 /// What this is, and what is wrong now.
-#[derive(Debug, Parser)]
-#[command(name = "raftscope")]
+#[derive(Args, Debug)]
 pub struct FrontPage {
-    #[command(flatten)]
-    pub messages: MessageFlags,
     #[command(flatten)]
     path: PathArg,
     #[command(flatten)]
@@ -62,22 +57,22 @@ struct FrontDocument<'d, I> {
 }
 
 impl FrontPage {
-    pub fn path(&self) -> Result<PathBuf, Error> {
-        self.path.one("raftscope")
-    }
-
-    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
-        let path = self.path()?;
-        let request = SourceRequest::new(line, &self.replay, std::slice::from_ref(&path), OperandForm::Path);
+    pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
+        let path = self.path.one("raftscope")?;
+        let request = SourceRequest::new(invocation, &self.replay, std::slice::from_ref(&path), OperandForm::Path);
         let source = request.resolve(&mut self.selection, reporter)?;
-        line.warn_of_unused(&["limit"], "without a command; `raftscope doctor` takes it", reporter);
+        invocation.warn_of_unused(&[OptionId::Limit], "without a command; `raftscope doctor` takes it", reporter);
         if self.output.style.format == Format::Csv {
             reporter.warn("--format csv prints JSON without a command; `raftscope doctor` prints CSV");
         }
         if let Some(ledger) = source.ledger() {
             return Ok(source.exit(self.of_ledger(ledger, &path, reporter)?));
         }
-        line.warn_of_unused(&["unsafe-show-secrets"], "without a command; `raftscope history` takes it", reporter);
+        invocation.warn_of_unused(
+            &[OptionId::UnsafeShowSecrets],
+            "without a command; `raftscope history` takes it",
+            reporter,
+        );
         let shown = pipe::heading(&path);
         let Some(mut replay) = source.replay(&self.selection, Purpose::History, &reporter.quieter())? else {
             let answer = AuditAnswer::of_nothing(&path)?;

@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use raftscope::cluster::words::times::TimeStyle;
-use raftscope::error::Error;
 use raftscope::evidence;
 use raftscope::query::history::ActHistory;
 use raftscope::render::Format;
@@ -16,6 +15,7 @@ use raftscope::run::feed::{ActFeed, FeedLine, LineId};
 use super::HistoryCommand;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::commands::follow;
+use crate::cli::error::CommandError;
 use crate::cli::legacy;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
@@ -81,7 +81,7 @@ impl FollowFlag {
 }
 
 impl HistoryCommand {
-    pub(super) fn follow(&mut self, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
+    pub(super) fn follow(&mut self, path: &Path, reporter: &Reporter) -> Result<Exit, CommandError> {
         follow::check_format(&self.output, "acts")?;
         if self.follow.lacks_id {
             reporter.immediate().warn("--since is empty; printing the whole log, which can repeat earlier lines");
@@ -92,8 +92,8 @@ impl HistoryCommand {
         let bodies = following.bodies();
         let Some(mut replay) = following.start()? else { return Ok(following.exit()) };
         if self.selection.filter.needs_type() {
-            return Err(Error::Usage(
-                "--filter type= does not work with --follow; try `raftscope logs --follow`".into(),
+            return Err(CommandError::usage(
+                "--filter type= does not work with --follow; try `raftscope logs --follow`",
             ));
         }
         self.selection.filter.check(&replay.evidence)?;
@@ -127,13 +127,13 @@ impl HistoryCommand {
     }
 
     /// Later lines are unknown, so the columns of the table have fixed widths.
-    fn write_line(&self, line: &FeedLine, sender: &str) -> Result<(), Error> {
+    fn write_line(&self, line: &FeedLine, sender: &str) -> Result<(), CommandError> {
         if self.output.style.format != Format::Table {
-            return self.output.document(line);
+            return Ok(self.output.document(line)?);
         }
         let event = &line.event;
         let time = event.time.map(|at| TimeStyle::Full.of(at.time)).unwrap_or_default();
         let text = format!("{time:<23}  {:>7}  {sender:<16}  {}", event.index.0, event.sentence());
-        self.output.ready_text(&format!("{}\n", visible(&text)))
+        Ok(self.output.ready_text(&format!("{}\n", visible(&text)))?)
     }
 }

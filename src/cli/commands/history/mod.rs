@@ -7,7 +7,6 @@ mod follow;
 mod lines;
 
 use clap::Args;
-use raftscope::error::Error;
 use raftscope::ledger::LedgerFile;
 use raftscope::query::history::subject::{self, Haystack, Subject};
 use raftscope::query::history::{ActHistory, ActValidity, OperationList, Wanted};
@@ -18,6 +17,7 @@ use raftscope::types::Index;
 
 use crate::cli::args::ask::{ActFilterFlag, AskFlags};
 use crate::cli::args::flags::TypeNames;
+use crate::cli::args::invocation::Invocation;
 use crate::cli::args::range::RangeFlags;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::SourceRequest;
@@ -25,7 +25,7 @@ use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::ledger::{committed, judge, unless_in_gap};
 use crate::cli::args::source::live::LiveFlag;
 use crate::cli::args::source::live_past::PastQuestion;
-use crate::cli::args::source::options::CommandLine;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
@@ -73,13 +73,13 @@ pub struct HistoryCommand {
 }
 
 impl HistoryCommand {
-    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         self.selection =
             Selection::for_history(self.filter_flag.parse(&self.types.0)?, self.range.get(), &self.types.0);
         self.selection.add_options(&self.ask);
         let operands = &self.ask.operands;
         let question = if operands.is_empty() { PastQuestion::ClusterHistory } else { PastQuestion::ObjectHistory };
-        let request = SourceRequest::new(line, &self.replay, operands, self.follow.operand_form(operands));
+        let request = SourceRequest::new(invocation, &self.replay, operands, self.follow.operand_form(operands));
         let source = request.or_cluster(&self.live, question.need()).resolve(&mut self.selection, reporter)?;
         if self.follow.is_set {
             return self.follow(source.path(), reporter);
@@ -131,7 +131,7 @@ impl HistoryCommand {
         lines
     }
 
-    fn wanted_in_log(&self, replay: &Replay) -> Result<Wanted, Error> {
+    fn wanted_in_log(&self, replay: &Replay) -> Result<Wanted, CommandError> {
         let selection = &self.selection;
         let subject =
             selection.name_text().map(|name| subject::find(name, selection.namespace(), Haystack::Log(replay)));
@@ -139,7 +139,7 @@ impl HistoryCommand {
         Ok(self.wanted(subject.transpose()?, token.transpose()?))
     }
 
-    fn wanted_in_ledger(&self, ledger: &LedgerFile) -> Result<Wanted, Error> {
+    fn wanted_in_ledger(&self, ledger: &LedgerFile) -> Result<Wanted, CommandError> {
         let subject = self.selection.name_text().map(|name| ledger.find(name, self.selection.namespace()));
         let token = self.selection.token().map(|token| ledger.find_token(token));
         Ok(self.wanted(subject.transpose()?, token.transpose()?))
@@ -150,7 +150,7 @@ impl HistoryCommand {
     }
 
     /// A ledger has what people did and the lives of jobs, for as long as it was kept.
-    fn of_ledger(&self, ledger: &LedgerFile, reporter: &Reporter) -> Result<Exit, Error> {
+    fn of_ledger(&self, ledger: &LedgerFile, reporter: &Reporter) -> Result<Exit, CommandError> {
         let span = ledger.event_span(&committed(ledger, self.selection.range, &self.replay, reporter)?, reporter)?;
         if let Some(warning) = ledger.unrecorded_events()? {
             reporter.warn(warning);

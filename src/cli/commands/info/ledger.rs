@@ -1,11 +1,11 @@
 //! `info` on a ledger.
 
-use raftscope::error::Error;
 use raftscope::ledger::{CountGap, LedgerFile, LedgerInfo, RangeCoverage};
 use raftscope::render::Format;
 use raftscope::replay::range::Range;
 
 use super::shortened;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
@@ -14,7 +14,7 @@ use crate::cli::output::terminal::Reporter;
 const COLUMNS: &str = "path store size ledger_schema cluster_id rules first_index last_index first_time last_time entries \
                        entries_without_state complete gaps expired_through events specs problems count_gaps";
 
-pub fn print(ledger: &LedgerFile, output: &Output, reporter: &Reporter) -> Result<Exit, Error> {
+pub fn print(ledger: &LedgerFile, output: &Output, reporter: &Reporter) -> Result<Exit, CommandError> {
     let info = ledger.info()?;
     for warning in ledger.unrecorded()? {
         reporter.warn(warning);

@@ -8,7 +8,6 @@ use std::ops::ControlFlow;
 
 use clap::Args;
 use raftscope::cluster::words::times::{self, TimeStyle};
-use raftscope::error::Error;
 use raftscope::evidence::configuration::Server;
 use raftscope::evidence::salvage::Carver;
 use raftscope::evidence::{self, Evidence, Log, Scanned};
@@ -22,10 +21,10 @@ use raftscope::types::Index;
 
 use super::logs::salvage::{NOTHING_TO_CARVE, OVERTAKEN};
 use crate::cli::args::flags::TypeNames;
+use crate::cli::args::invocation::Invocation;
 use crate::cli::args::paths::PathArg;
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::options::CommandLine;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
@@ -34,6 +33,7 @@ mod contents;
 mod ledger;
 mod partial;
 
+use crate::cli::error::CommandError;
 use partial::PartialInfo;
 
 /// The columns of the one row in CSV.
@@ -96,8 +96,8 @@ pub struct InfoCommand {
 }
 
 impl InfoCommand {
-    pub fn run(self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
-        let source = EvidenceSource::at(line, &ReplayFlags::default(), &self.path.one("info")?, reporter)?;
+    pub fn run(self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
+        let source = EvidenceSource::at(invocation, &ReplayFlags::default(), &self.path.one("info")?, reporter)?;
         if let Some(ledger) = source.ledger() {
             return ledger::print(ledger, &self.output, reporter);
         }
@@ -159,9 +159,9 @@ impl InfoCommand {
     }
 
     /// With `--types`, NDJSON and CSV have a row for each type, or for each table of a snapshot without a log.
-    fn print(&self, info: &EvidenceInfo<'_>, partial: Option<&PartialInfo>) -> Result<(), Error> {
+    fn print(&self, info: &EvidenceInfo<'_>, partial: Option<&PartialInfo>) -> Result<(), CommandError> {
         let output = &self.output;
-        let mut document = serde_json::to_value(info).map_err(|error| Error::Internal(error.to_string()))?;
+        let mut document = serde_json::to_value(info).map_err(|error| CommandError::internal(error.to_string()))?;
         if let Some(members) = document.as_object_mut() {
             members.retain(|_, value| !value.is_null());
             if let Some(partial) = partial {
@@ -170,12 +170,12 @@ impl InfoCommand {
             }
         }
         match (output.style.format, &info.types) {
-            (Format::Json, _) => output.document(&document),
+            (Format::Json, _) => Ok(output.document(&document)?),
             (Format::Ndjson | Format::Csv, Some(types)) => match &info.contents {
-                Some(snapshot) if types.is_empty() => output.rows(contents::TABLES).write_all(&snapshot.tables),
-                _ => output.rows(TYPES).write_all(types),
+                Some(snapshot) if types.is_empty() => Ok(output.rows(contents::TABLES).write_all(&snapshot.tables)?),
+                _ => Ok(output.rows(TYPES).write_all(types)?),
             },
-            (Format::Ndjson | Format::Csv, None) => output.records(LOG, [&document]),
+            (Format::Ndjson | Format::Csv, None) => Ok(output.records(LOG, [&document])?),
             (_, types) => {
                 output.exact_text(&partial.map_or_else(|| summary(info), |partial| partial.summary(info)))?;
                 if let Some(types) = types.as_ref().filter(|types| !types.is_empty()) {
@@ -186,13 +186,13 @@ impl InfoCommand {
                     output.text("\n")?;
                     output.rows(BUSIEST).write_all(info.busiest.iter().flatten())?;
                 }
-                info.contents.as_ref().map_or(Ok(()), |snapshot| contents::print(snapshot, output))
+                info.contents.as_ref().map_or(Ok(()), |snapshot| Ok(contents::print(snapshot, output)?))
             }
         }
     }
 }
 
-fn carved(carver: &Carver, log: &dyn Log, reporter: &Reporter) -> Result<SalvageCount, Error> {
+fn carved(carver: &Carver, log: &dyn Log, reporter: &Reporter) -> Result<SalvageCount, CommandError> {
     let mut found = SalvageCount { page_size: carver.page_size(), ..SalvageCount::default() };
     carver.carve(log, Index(0)..=Index(u64::MAX), &mut |carved| {
         found.add(&carved);

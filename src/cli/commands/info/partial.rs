@@ -1,7 +1,6 @@
 //! What `info` says of a printed state or a debug bundle.
 
 use raftscope::cluster::coverage::tables_in_words;
-use raftscope::error::Error;
 use raftscope::evidence::Evidence;
 use raftscope::evidence::coverage::{CoverageRow, PartialSource};
 use raftscope::fsm::table::TableName;
@@ -9,6 +8,8 @@ use raftscope::query::questions::info::EvidenceInfo;
 use raftscope::render::text::visible;
 use raftscope::replay;
 use serde::Serialize;
+
+use crate::cli::error::CommandError;
 
 #[derive(Serialize)]
 pub struct PartialInfo {
@@ -23,7 +24,7 @@ pub struct PartialInfo {
 
 impl PartialInfo {
     /// Returns `None` for a log or a backup.
-    pub fn of(evidence: &Evidence) -> Result<Option<Self>, Error> {
+    pub fn of(evidence: &Evidence) -> Result<Option<Self>, CommandError> {
         let Some(coverage) = replay::snapshots::restored_coverage(evidence)? else { return Ok(None) };
         let (whole, others): (Vec<_>, Vec<_>) = TableName::ALL
             .iter()

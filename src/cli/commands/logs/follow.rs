@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use raftscope::error::Error;
 use raftscope::evidence::Evidence;
 use raftscope::render::Format;
 use raftscope::replay::follow::{FollowPlan, NewEntries, StartCause};
@@ -12,10 +11,11 @@ use raftscope::types::Index;
 use super::replayed::Listing;
 use super::{LogsCommand, Pass, columns};
 use crate::cli::commands::follow::{self, Following};
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
-pub(super) fn print(mut command: LogsCommand, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
+pub(super) fn print(mut command: LogsCommand, path: &Path, reporter: &Reporter) -> Result<Exit, CommandError> {
     follow::check_format(&command.output, "entries")?;
     if command.output.style.format == Format::Table {
         // Columns that are fitted to the first few rows would wrap all later ones.
@@ -35,7 +35,7 @@ pub(super) fn print(mut command: LogsCommand, path: &Path, reporter: &Reporter) 
     pass.end().map(|exit| if is_done { exit } else { following.exit() })
 }
 
-fn follow_entries(following: &mut Following, pass: &mut Pass<'_>) -> Result<(), Error> {
+fn follow_entries(following: &mut Following, pass: &mut Pass<'_>) -> Result<(), CommandError> {
     while let Some(NewEntries { evidence, range, overwritten }) = following.entries()? {
         let (from, to) = range.into_inner();
         if pass.last == Index(0) {
@@ -58,7 +58,7 @@ fn follow_entries(following: &mut Following, pass: &mut Pass<'_>) -> Result<(), 
 }
 
 /// A replay that starts over delivers old entries again. Only those that a new leader replaced are printed again.
-fn follow_replay(following: &mut Following, pass: &mut Pass<'_>) -> Result<(), Error> {
+fn follow_replay(following: &mut Following, pass: &mut Pass<'_>) -> Result<(), CommandError> {
     let mut next = Index(0);
     while let Some(mut replay) = following.start()? {
         let since = replay.since().unwrap_or_default();
@@ -85,7 +85,7 @@ fn follow_replay(following: &mut Following, pass: &mut Pass<'_>) -> Result<(), E
     Ok(())
 }
 
-fn check_start(pass: &Pass<'_>, evidence: &Evidence, from: Index) -> Result<(), Error> {
+fn check_start(pass: &Pass<'_>, evidence: &Evidence, from: Index) -> Result<(), CommandError> {
     pass.command.selection.filter.check(evidence)?;
     if let Some(first) = evidence.window.first_index.filter(|first| Index(0) < from && from < *first) {
         pass.reporter.warn(format!("the log begins at entry {first}, after {from}"));
@@ -93,7 +93,7 @@ fn check_start(pass: &Pass<'_>, evidence: &Evidence, from: Index) -> Result<(), 
     Ok(())
 }
 
-fn flush(pass: &mut Pass<'_>) -> Result<(), Error> {
+fn flush(pass: &mut Pass<'_>) -> Result<(), CommandError> {
     if pass.first_printed.is_some() {
         pass.out.finish()?;
     }

@@ -9,7 +9,6 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use clap::Args;
-use raftscope::error::Error;
 use raftscope::evidence::{self, Damage, Evidence, Log, Record, Scanned};
 use raftscope::query::filter::attribution::roster::{JobRoster, can_select_parents, selects_parent};
 use raftscope::query::filter::attribution::{AttributedEntry, Attribution};
@@ -23,13 +22,13 @@ use raftscope::types::{Index, JobKey};
 
 use self::status::KnownChanges;
 use crate::cli::args::ask::{AskedName, NamespaceFlag};
+use crate::cli::args::invocation::Invocation;
 use crate::cli::args::job_operand::JobOperands;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::backup::BackupFlag;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::json_log::{self, ExcerptFlag};
-use crate::cli::args::source::options::CommandLine;
+use crate::cli::args::source::json_log::ExcerptFlag;
 use crate::cli::args::source::{EvidenceSource, SourceRequest};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -46,6 +45,8 @@ pub mod salvage;
 mod status;
 mod unattributed;
 
+use crate::cli::args::invocation::OptionId;
+use crate::cli::error::CommandError;
 use counts::ParentCounts;
 use export::{ExportCheck, Omission};
 use heading::WaitingRows;
@@ -111,19 +112,19 @@ pub struct LogsCommand {
 }
 
 impl LogsCommand {
-    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         self.selection.add_namespace(&self.namespace);
         // `open` leaves out the uncommitted entries, after it has checked the filter.
         let flags = ReplayFlags { committed_only: false, ..self.replay_flags() };
-        let request = SourceRequest::new(line, &flags, &self.operands.operands, OperandForm::Job);
+        let request = SourceRequest::new(invocation, &flags, &self.operands.operands, OperandForm::Job);
         let source = request.resolve(&mut self.selection, reporter)?;
         if !self.rules.is_empty() && self.salvage {
-            return Err(Error::Usage("--rules does not work with --salvage; leave one of them out".into()));
+            return Err(CommandError::usage("--rules does not work with --salvage; leave one of them out"));
         }
         // JOB becomes a part of the filter only after it has been looked up.
         let will_replay = self.needs_replay() || self.selection.name.is_some();
         if !self.rules.is_empty() && !will_replay {
-            return Err(Error::Usage("--rules needs a replay; name a job, or add --resolve".into()));
+            return Err(CommandError::usage("--rules needs a replay; name a job, or add --resolve"));
         }
         if self.follow || self.salvage {
             self.look_up_job(&source, reporter)?;
@@ -154,10 +155,10 @@ impl LogsCommand {
                 ", because this is only a state; `raftscope state` prints it"
             };
             reporter.note(format!("{}: the log is empty{hint}", evidence.window.path));
-            return out.finish().map(|()| Exit::Success);
+            return Ok(out.finish().map(|()| Exit::Success)?);
         };
         let Some((from, to)) = self.selection.range.resolve(log, first, last, reporter)? else {
-            return out.finish().map(|()| Exit::Success);
+            return Ok(out.finish().map(|()| Exit::Success)?);
         };
         let missing = self.selection.range.until.map(|until| until.missing_after(&evidence, to)).transpose()?.flatten();
         let (from, to) = self.selection.filter.index_bounds(from, to);
@@ -172,18 +173,18 @@ impl LogsCommand {
 
     /// Looks up JOB in a replay of its own. `--follow` opens the log later, and `--salvage` must also find a job that
     /// only carved entries name.
-    fn look_up_job(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<(), Error> {
+    fn look_up_job(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<(), CommandError> {
         if self.selection.name.is_none() {
             return Ok(());
         }
         let flags = ReplayFlags { salvage: self.salvage, allow_incomplete: true, ..self.replay_flags() };
-        let replay = EvidenceSource::at(source.line(), &flags, source.path(), reporter)?
+        let replay = EvidenceSource::at(source.invocation(), &flags, source.path(), reporter)?
             .replay_whole_log(&Selection::default(), &reporter.muted())?;
         replay.map_or(Ok(()), |mut replay| self.selection.look_up_name(&mut replay))
     }
 
-    fn open(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Evidence, Error> {
-        if !self.committed_only && self.backups.paths.is_empty() && !source.line().has(json_log::OPTION) {
+    fn open(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Evidence, CommandError> {
+        if !self.committed_only && self.backups.paths.is_empty() && !source.invocation().has(OptionId::IgnoreGaps) {
             let evidence = source.open_unaltered(reporter)?;
             self.selection.filter.check(&evidence)?;
             return Ok(evidence);
@@ -263,7 +264,7 @@ struct Pass<'p> {
     unattributed: Unattributed,
     damaged: bool,
     has_enterprise: bool,
-    failed: Option<Error>,
+    failed: Option<CommandError>,
 }
 
 impl<'p> Pass<'p> {
@@ -297,7 +298,7 @@ impl<'p> Pass<'p> {
     }
 
     /// Gives the table columns of counts if the filter selects parents. The replay must be at its base.
-    fn add_count_columns(&mut self, replay: &Replay, roster: Option<&JobRoster>) -> Result<(), Error> {
+    fn add_count_columns(&mut self, replay: &Replay, roster: Option<&JobRoster>) -> Result<(), CommandError> {
         let Selection { filter, name, .. } = &self.command.selection;
         if !self.command.can_show_counts() {
             return Ok(());
@@ -332,7 +333,7 @@ impl<'p> Pass<'p> {
         self.failed.is_some() || self.command.selection.limit.is_some_and(|limit| self.printed >= limit)
     }
 
-    fn scan(&mut self, evidence: &Evidence, from: Index, to: Index) -> Result<(), Error> {
+    fn scan(&mut self, evidence: &Evidence, from: Index, to: Index) -> Result<(), CommandError> {
         self.decoder.learn_before(&*evidence.log, from);
         if from > to || self.is_done() {
             return Ok(());
@@ -379,22 +380,22 @@ impl<'p> Pass<'p> {
         }
     }
 
-    fn print_held_rows(&mut self) -> Result<(), Error> {
+    fn print_held_rows(&mut self) -> Result<(), CommandError> {
         self.held.take().into_iter().flatten().try_for_each(|row| self.print(row))
     }
 
-    fn print(&mut self, row: LogRow) -> Result<(), Error> {
-        let Some(waiting) = &mut self.waiting else { return self.out.row(&row) };
+    fn print(&mut self, row: LogRow) -> Result<(), CommandError> {
+        let Some(waiting) = &mut self.waiting else { return Ok(self.out.row(&row)?) };
         waiting.push(row);
         if waiting.is_ready() { self.print_waiting_rows() } else { Ok(()) }
     }
 
-    fn print_waiting_rows(&mut self) -> Result<(), Error> {
+    fn print_waiting_rows(&mut self) -> Result<(), CommandError> {
         let Some(WaitingRows { rows, heading }) = self.waiting.take() else { return Ok(()) };
         if let Some(heading) = heading {
             self.command.output.text(&heading)?;
         }
-        rows.iter().try_for_each(|row| self.out.row(row))
+        Ok(rows.iter().try_for_each(|row| self.out.row(row))?)
     }
 
     /// Forgets the entries that were listed so far. All their rows must still be held.
@@ -507,7 +508,7 @@ impl<'p> Pass<'p> {
     }
 
     /// Warns of entries that are lost after the last one, where the listing was to come to it.
-    fn look_behind(&mut self, log: &dyn Log, to: Index) -> Result<(), Error> {
+    fn look_behind(&mut self, log: &dyn Log, to: Index) -> Result<(), CommandError> {
         let last = log.bounds().filter(|(_, last)| *last == to && self.command.selection.range.is_open(*last));
         if let Some((first, _)) = last.filter(|_| !self.is_done()) {
             for damage in &evidence::damage_outside(log, first)? {
@@ -526,7 +527,7 @@ impl<'p> Pass<'p> {
     }
 
     /// Writes what is due, warns of what was left out, and decides the exit code.
-    fn end(mut self) -> Result<Exit, Error> {
+    fn end(mut self) -> Result<Exit, CommandError> {
         if let Some(error) = self.failed.take() {
             return Err(error);
         }

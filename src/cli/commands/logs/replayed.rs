@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use raftscope::error::Error;
 use raftscope::evidence::{Evidence, Record};
 use raftscope::query::filter::attribution::Attribution;
 use raftscope::query::filter::attribution::roster::JobRoster;
@@ -18,6 +17,7 @@ use super::export::ExportCheck;
 use super::{LogsCommand, Pass};
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::json_log;
+use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
 /// A trial of the rules ends once it holds this many rows, so that a long table takes little memory and begins soon.
@@ -35,7 +35,7 @@ pub(super) struct ListedLog {
 
 impl ListedLog {
     /// Also looks up JOB, unless that was done before.
-    pub fn new(command: &LogsCommand, evidence: Evidence, reporter: &Reporter) -> Result<Self, Error> {
+    pub fn new(command: &LogsCommand, evidence: Evidence, reporter: &Reporter) -> Result<Self, CommandError> {
         let selection = &command.selection;
         let has_entries = evidence.log.bounds().is_some();
         // A backup has no entry to list, but it shows whether JOB is a typo.
@@ -65,7 +65,7 @@ impl ListedLog {
             source.start(&plan, options, &mut notes)?
         };
         let Some(mut replay) = replay else {
-            return Err(Error::OutOfEvidence(format!("{path}: the log has no entry to replay")));
+            return Err(CommandError::out_of_evidence(format!("{path}: the log has no entry to replay")));
         };
         if let Some(roster) = &mut roster {
             roster.add_snapshots(&replay)?;
@@ -77,7 +77,7 @@ impl ListedLog {
     }
 
     /// Prints the entries from `from` to `to`, also those that the replay cannot reach.
-    pub fn list(&mut self, pass: &mut Pass<'_>, from: Index, to: Index) -> Result<(), Error> {
+    pub fn list(&mut self, pass: &mut Pass<'_>, from: Index, to: Index) -> Result<(), CommandError> {
         let Some(replay) = &mut self.replay else { return pass.scan(&self.evidence, from, to) };
         let reporter = pass.reporter;
         let base = replay.base.index();
@@ -119,7 +119,7 @@ impl ListedLog {
     }
 
     /// Prepares `pass` for entries that are not part of the log.
-    pub fn prepare_for_carved(&self, pass: &mut Pass<'_>) -> Result<(), Error> {
+    pub fn prepare_for_carved(&self, pass: &mut Pass<'_>) -> Result<(), CommandError> {
         if !pass.command.needs_replay() {
             return Ok(());
         }
@@ -146,7 +146,7 @@ impl<'l, 'p> Listing<'l, 'p> {
         replay: &Replay,
         roster: Option<&JobRoster>,
         next: Index,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self, CommandError> {
         pass.attribution = Some(Attribution::of_whole_log(replay)?);
         // Only the rows of entries without a state need the reconstruction. A followed log can get a hole at any time.
         if next <= replay.base.index() || !replay.holdings.holes.is_empty() || pass.command.follow {
@@ -164,7 +164,7 @@ impl<'l, 'p> Listing<'l, 'p> {
     }
 
     /// Lists the first entries while the version is inferred, and prints them only if their rules are confirmed.
-    fn try_rules(&mut self, replay: &mut Replay, to: Index) -> Result<TrialOutcome, Error> {
+    fn try_rules(&mut self, replay: &mut Replay, to: Index) -> Result<TrialOutcome, CommandError> {
         let base = replay.base.index();
         self.pass.held = Some(Vec::new());
         self.catch_up(to.min(base))?;
@@ -184,7 +184,7 @@ impl<'l, 'p> Listing<'l, 'p> {
     }
 
     /// Lists the entries up to `to` that the replay did not reach.
-    pub fn finish(&mut self, replay: &Replay, to: Index) -> Result<(), Error> {
+    pub fn finish(&mut self, replay: &Replay, to: Index) -> Result<(), CommandError> {
         if self.next <= to && !self.pass.is_done() {
             if let Some(attribution) = &mut self.pass.attribution {
                 attribution.continue_without_state(replay)?;
@@ -197,7 +197,7 @@ impl<'l, 'p> Listing<'l, 'p> {
     }
 
     /// Lists the entries up to `to` without a state.
-    fn catch_up(&mut self, to: Index) -> Result<(), Error> {
+    fn catch_up(&mut self, to: Index) -> Result<(), CommandError> {
         let from = self.next;
         self.next = from.max(to.next());
         self.pass.scan(&self.evidence, from, to)

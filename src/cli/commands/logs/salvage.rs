@@ -2,7 +2,6 @@
 
 use std::ops::ControlFlow;
 
-use raftscope::error::Error;
 use raftscope::evidence::salvage::Carver;
 use raftscope::evidence::{self, Evidence, Log};
 use raftscope::types::{Index, IndexSpan};
@@ -11,10 +10,11 @@ use super::replayed::ListedLog;
 use super::row::SalvageMark;
 use super::{LogsCommand, Pass, columns};
 use crate::cli::args::source::EvidenceSource;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
-pub(super) fn print(command: &LogsCommand, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
+pub(super) fn print(command: &LogsCommand, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, CommandError> {
     let (evidence, carver) = source.open_to_carve(reporter)?;
     let (live, carved) = ranges(command, &evidence, reporter)?;
     let mut listed = ListedLog::new(command, evidence, reporter)?;
@@ -49,7 +49,11 @@ pub const OVERTAKEN: &str =
     "a server wrote to the file meanwhile: carved entries may be new ones of its log; carve a copy";
 
 /// Which indexes are asked for, of the log and of what is carved.
-fn ranges(command: &LogsCommand, evidence: &Evidence, reporter: &Reporter) -> Result<(IndexSpan, IndexSpan), Error> {
+fn ranges(
+    command: &LogsCommand,
+    evidence: &Evidence,
+    reporter: &Reporter,
+) -> Result<(IndexSpan, IndexSpan), CommandError> {
     let plain = command.selection.range.plain();
     let Some((first, last)) = evidence.log.bounds() else {
         match evidence::check_empty(&*evidence.log, &evidence.window.path) {
@@ -57,7 +61,7 @@ fn ranges(command: &LogsCommand, evidence: &Evidence, reporter: &Reporter) -> Re
             Err(error) => reporter.warn(error.to_string()),
         }
         let words = "without a log there is no last entry and no clock to count from; name plain indexes";
-        return Ok((None, Some(plain.ok_or_else(|| Error::OutOfEvidence(words.into()))?)));
+        return Ok((None, Some(plain.ok_or_else(|| CommandError::out_of_evidence(words))?)));
     };
     if let Some((from, to)) = plain {
         let from = from.max(first);
@@ -68,7 +72,7 @@ fn ranges(command: &LogsCommand, evidence: &Evidence, reporter: &Reporter) -> Re
     Ok((range, range))
 }
 
-fn carve(pass: &mut Pass<'_>, carver: &Carver, log: &dyn Log, (from, to): (Index, Index)) -> Result<(), Error> {
+fn carve(pass: &mut Pass<'_>, carver: &Carver, log: &dyn Log, (from, to): (Index, Index)) -> Result<(), CommandError> {
     let before = pass.printed;
     if from <= to && !pass.is_done() {
         carver.carve(log, from..=to, &mut |carved| {

@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use raftscope::audit::report::AuditVerdict;
-use raftscope::error::Error;
 use raftscope::ledger::OutputFile;
 use raftscope::replay::Purpose;
 use raftscope::report::assembly::{AssembledReport, HtmlOptions, ReportEvidence, ReportReach, ReportRequest};
@@ -16,13 +15,15 @@ use raftscope::report::{html, markdown};
 
 use super::export::cannot_write;
 use crate::cli::args::ask::AskFlags;
+use crate::cli::args::invocation::Invocation;
+use crate::cli::args::invocation::OptionId;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::LiveFlag;
 use crate::cli::args::source::live::LiveNeed;
-use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::{EvidenceSource, SourceRequest, ledger};
+use crate::cli::error::CommandError;
 use crate::cli::legacy::db::LedgerFlag;
 use crate::cli::legacy::report::ChartFlags;
 use crate::cli::output::exit::Exit;
@@ -97,9 +98,9 @@ impl ReportFormat {
 }
 
 impl ReportCommand {
-    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         self.selection.add_options(&self.ask);
-        let request = SourceRequest::new(line, &self.replay, &self.ask.operands, OperandForm::Name);
+        let request = SourceRequest::new(invocation, &self.replay, &self.ask.operands, OperandForm::Name);
         let source = request.or_cluster(&self.live, LiveNeed::Diagnosis).resolve(&mut self.selection, reporter)?;
         let name = self.output.as_deref().filter(|name| *name != Path::new("-"));
         let create = |name| OutputFile::create(name, is_report).map_err(|e| cannot_write(name, e));
@@ -132,7 +133,7 @@ impl ReportCommand {
         self.format.or(self.output.as_deref().and_then(ReportFormat::of_name)).unwrap_or(ReportFormat::Html)
     }
 
-    fn assemble(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<AssembledReport, Error> {
+    fn assemble(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<AssembledReport, CommandError> {
         let options =
             HtmlOptions { charts: self.charts.choice(), prove: self.prove, shows_secrets: self.unsafe_show_secrets };
         let request = ReportRequest {
@@ -145,16 +146,16 @@ impl ReportCommand {
         };
         if let Some(ledger) = source.ledger() {
             let span = ledger::asked_span(ledger, &self.selection, &self.replay, reporter)?;
-            return request.assemble(ReportEvidence::Ledger(ledger, &span), reporter);
+            return Ok(request.assemble(ReportEvidence::Ledger(ledger, &span), reporter)?);
         }
         if self.format() == ReportFormat::Markdown {
-            let unused = ["job", "all", "prove", "unsafe-show-secrets"];
-            source.line().warn_of_unused(&unused, "on a Markdown report; the HTML report uses it", reporter);
+            let unused = [OptionId::Job, OptionId::All, OptionId::Prove, OptionId::UnsafeShowSecrets];
+            source.invocation().warn_of_unused(&unused, "on a Markdown report; the HTML report uses it", reporter);
         }
         let Some(mut replay) = self.db.open(source, &self.selection, Purpose::History, reporter)? else {
-            return request.assemble(ReportEvidence::Nothing, reporter);
+            return Ok(request.assemble(ReportEvidence::Nothing, reporter)?);
         };
-        request.assemble(ReportEvidence::Replay(&mut replay), reporter)
+        Ok(request.assemble(ReportEvidence::Replay(&mut replay), reporter)?)
     }
 }
 

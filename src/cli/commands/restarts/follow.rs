@@ -1,6 +1,5 @@
 //! `restarts --follow`: the steps of restarts as they happen.
 
-use raftscope::error::Error;
 use raftscope::query::restarts::listing::{ListedRestart, RestartLister};
 use raftscope::query::restarts::story::RestartStep;
 use raftscope::render::Format;
@@ -14,6 +13,7 @@ use super::{RestartsCommand, alloc, pick};
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::commands::audit;
 use crate::cli::commands::follow;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
@@ -28,7 +28,7 @@ struct StepLine<'l> {
 
 impl RestartsCommand {
     /// Ends with a signal, or with the restart that `--id` names.
-    pub(super) fn follow(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
+    pub(super) fn follow(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, CommandError> {
         follow::check_format(&self.output, "steps")?;
         let flags = &self.replay;
         let range = self.selection.range;
@@ -62,7 +62,12 @@ impl RestartsCommand {
         Ok(following.exit())
     }
 
-    fn follow_altered(&self, source: &EvidenceSource, mut id: String, reporter: &Reporter) -> Result<Exit, Error> {
+    fn follow_altered(
+        &self,
+        source: &EvidenceSource,
+        mut id: String,
+        reporter: &Reporter,
+    ) -> Result<Exit, CommandError> {
         let mut feed = StepFeed::default();
         let quiet = reporter.quieter();
         audit::follow::on_each_change(audit::follow::INTERVAL, source.paths(), reporter, |[before, _]| {
@@ -80,7 +85,7 @@ impl RestartsCommand {
         feed: &mut StepFeed,
         now: Index,
         reporter: &Reporter,
-    ) -> Result<bool, Error> {
+    ) -> Result<bool, CommandError> {
         let restart = &listed.restart;
         // Another one may begin like it later.
         id.clone_from(&restart.id);
@@ -91,21 +96,21 @@ impl RestartsCommand {
         Ok(!restart.goes_on())
     }
 
-    fn print_new(&self, restarts: &[ListedRestart], feed: &mut StepFeed, now: Index) -> Result<(), Error> {
+    fn print_new(&self, restarts: &[ListedRestart], feed: &mut StepFeed, now: Index) -> Result<(), CommandError> {
         feed.news(restarts, now).iter().try_for_each(|(restart, step)| {
             self.print_step(&StepLine { restart: self.id.is_none().then_some(&restart.id), step })
         })
     }
 
-    fn print_step(&self, line: &StepLine<'_>) -> Result<(), Error> {
+    fn print_step(&self, line: &StepLine<'_>) -> Result<(), CommandError> {
         if self.output.style.format != Format::Table {
-            return self.output.document(line);
+            return Ok(self.output.document(line)?);
         }
         let step = line.step;
         let restart = line.restart.map(|id| format!("{id}  ")).unwrap_or_default();
         let batch = step.batch.map(|batch| format!("batch {batch}")).unwrap_or_default();
         let time = step.time.as_deref().unwrap_or_default();
         let text = format!("{:>7}  {time:<30}  {restart}{batch:<8}  {:<8}  {}", step.index, alloc(step), step.what);
-        self.output.ready_text(&format!("{}\n", visible(&text)))
+        Ok(self.output.ready_text(&format!("{}\n", visible(&text)))?)
     }
 }

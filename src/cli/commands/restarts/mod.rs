@@ -6,7 +6,6 @@ use clap::Args;
 use jiff::Timestamp;
 use raftscope::audit::words::job_name;
 use raftscope::cluster::words::times;
-use raftscope::error::Error;
 use raftscope::query::filter::{EntryType, Facts, JobFact};
 use raftscope::query::restarts::json::SCHEMA_VERSION;
 use raftscope::query::restarts::listing::{ListedRestart, RestartList, RestartLister};
@@ -20,11 +19,12 @@ use raftscope::types::{ChildId, Term};
 use serde_json::json;
 
 use crate::cli::args::ask::AskFlags;
+use crate::cli::args::invocation::Invocation;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::{EvidenceSource, SourceRequest};
+use crate::cli::error::CommandError;
 use crate::cli::legacy::plan::PlanFlags;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -138,10 +138,10 @@ pub struct RestartsCommand {
 }
 
 impl RestartsCommand {
-    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         self.planning.namespace.clone_from(&self.ask.namespace.namespace);
         self.selection.add_options(&self.ask);
-        let request = SourceRequest::new(line, &self.replay, &self.ask.operands, OperandForm::Name);
+        let request = SourceRequest::new(invocation, &self.replay, &self.ask.operands, OperandForm::Name);
         let source = request.resolve(&mut self.selection, reporter)?;
         match &self.id {
             _ if self.follow => {
@@ -155,7 +155,7 @@ impl RestartsCommand {
         }
     }
 
-    fn list(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
+    fn list(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, CommandError> {
         let Some((found, replay)) = self.find(source, reporter)? else {
             self.print(&[])?;
             return Ok(source.exit_without_entries(Exit::Success, reporter));
@@ -192,20 +192,22 @@ impl RestartsCommand {
         Ok(self.replay.judge(replay, reporter))
     }
 
-    fn print(&self, restarts: &[ListedRestart]) -> Result<(), Error> {
+    fn print(&self, restarts: &[ListedRestart]) -> Result<(), CommandError> {
         match self.output.style.format {
-            Format::Json => self.output.document(&json!({"schema_version": SCHEMA_VERSION, "restarts": restarts})),
+            Format::Json => {
+                Ok(self.output.document(&json!({"schema_version": SCHEMA_VERSION, "restarts": restarts}))?)
+            }
             _ => {
                 let mut fields = Vec::from(RESTARTS);
                 fields.extend(self.min_running.map(|_| BELOW));
                 let has_sender = restarts.iter().any(|listed| listed.restart.driver.by.is_some());
                 fields.push(if has_sender { BY } else { Field::hidden("by") });
-                self.output.rows(fields.leak()).write_all(restarts)
+                Ok(self.output.rows(fields.leak()).write_all(restarts)?)
             }
         }
     }
 
-    fn one(&self, source: &EvidenceSource, id: &str, reporter: &Reporter) -> Result<Exit, Error> {
+    fn one(&self, source: &EvidenceSource, id: &str, reporter: &Reporter) -> Result<Exit, CommandError> {
         let (listed, notes, replay) = self.find_one(source, id, reporter)?;
         for note in notes.iter().chain(&listed.restart.notes) {
             reporter.note(note.as_str());
@@ -221,7 +223,11 @@ impl RestartsCommand {
         Ok(self.replay.judge(replay, reporter))
     }
 
-    fn find(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Option<(RestartList, Replay)>, Error> {
+    fn find(
+        &self,
+        source: &EvidenceSource,
+        reporter: &Reporter,
+    ) -> Result<Option<(RestartList, Replay)>, CommandError> {
         let Some(mut replay) = source.replay(&self.selection, Purpose::History, reporter)? else { return Ok(None) };
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
@@ -245,7 +251,7 @@ impl RestartsCommand {
         source: &EvidenceSource,
         id: &str,
         reporter: &Reporter,
-    ) -> Result<(ListedRestart, Vec<String>, Replay), Error> {
+    ) -> Result<(ListedRestart, Vec<String>, Replay), CommandError> {
         let Some((found, replay)) = self.find(source, reporter)? else { return Err(no_such(id, &[])) };
         Ok((pick(&found, id)?, found.notes, replay))
     }
@@ -285,7 +291,7 @@ impl RestartsCommand {
 }
 
 /// The restart with that ID, or the only one whose ID begins like that.
-fn pick(found: &RestartList, id: &str) -> Result<ListedRestart, Error> {
+fn pick(found: &RestartList, id: &str) -> Result<ListedRestart, CommandError> {
     let restarts: Vec<&ListedRestart> = found.restarts.iter().chain(&found.singles).collect();
     let exact = restarts.iter().find(|listed| listed.restart.id == id);
     let begins = |ListedRestart { restart, .. }: &&ListedRestart| {
@@ -297,12 +303,12 @@ fn pick(found: &RestartList, id: &str) -> Result<ListedRestart, Error> {
         (None, []) => Err(no_such(id, &restarts)),
         (None, several) => {
             let ids = several.iter().map(|listed| listed.restart.id.as_str()).collect::<Vec<_>>().join(", ");
-            Err(Error::Usage(format!("--id: `{id}` is the beginning of several: {ids}")))
+            Err(CommandError::usage(format!("--id: `{id}` is the beginning of several: {ids}")))
         }
     }
 }
 
-fn no_such(id: &str, restarts: &[&ListedRestart]) -> Error {
+fn no_such(id: &str, restarts: &[&ListedRestart]) -> CommandError {
     const SHOWN: usize = 5;
     let mut ids: Vec<&str> = restarts.iter().map(|r| r.restart.id.as_str()).take(SHOWN).collect();
     if restarts.len() > SHOWN {
@@ -310,7 +316,7 @@ fn no_such(id: &str, restarts: &[&ListedRestart]) -> Error {
     }
     let there =
         if ids.is_empty() { "there is none in this log".to_owned() } else { format!("there are {}", ids.join(", ")) };
-    Error::Usage(format!("--id: no restart `{id}`; {there}"))
+    CommandError::usage(format!("--id: no restart `{id}`; {there}"))
 }
 
 fn to_the_second(nanos: i64) -> String {

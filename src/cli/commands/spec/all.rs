@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use raftscope::error::Error;
 use raftscope::fsm::table::{TableName, global};
 use raftscope::query::questions::spec::{RunnableJob, runnable_jobs, write_jobs};
 use raftscope::replay::Purpose;
@@ -13,11 +12,12 @@ use serde_json::json;
 
 use super::{SpecCommand, SpecFormat};
 use crate::cli::args::source::EvidenceSource;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
 impl SpecCommand {
-    pub(super) fn check_all(&self) -> Result<(), Error> {
+    pub(super) fn check_all(&self) -> Result<(), CommandError> {
         let mistake = if self.operands.len() > 1 {
             "takes one PATH and no JOB"
         } else if self.hcl || self.format == Some(SpecFormat::Hcl) {
@@ -25,13 +25,18 @@ impl SpecCommand {
         } else {
             return Ok(());
         };
-        Err(Error::Usage(format!("spec --all {mistake}")))
+        Err(CommandError::usage(format!("spec --all {mistake}")))
     }
 
-    pub(super) fn write_all(&self, folder: &Path, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
+    pub(super) fn write_all(
+        &self,
+        folder: &Path,
+        source: &EvidenceSource,
+        reporter: &Reporter,
+    ) -> Result<Exit, CommandError> {
         let replay = source.replay(&self.selection, Purpose::State, reporter)?;
         let lack = if source.is_cluster() { "the cluster shows no job" } else { "the log is empty" };
-        let mut replay = replay.ok_or_else(|| Error::OutOfEvidence(lack.into()))?;
+        let mut replay = replay.ok_or_else(|| CommandError::out_of_evidence(lack))?;
         if source.is_cluster() {
             replay.state().jobs().try_for_each(|job| super::require_specification(&job.key, &replay))?;
         }
@@ -41,7 +46,7 @@ impl SpecCommand {
         if let Some(namespace) = self.selection.one_namespace() {
             jobs.retain(|runnable| *runnable.job.key.namespace == *namespace);
             if jobs.is_empty() && replay.state().row(TableName::Namespaces, &global(namespace)).is_none() {
-                return Err(Error::Usage(format!("there is no namespace {namespace:?} here")));
+                return Err(CommandError::usage(format!("there is no namespace {namespace:?} here")));
             }
         }
         let paths = write_jobs(&jobs, folder)?;

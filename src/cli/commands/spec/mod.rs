@@ -13,7 +13,6 @@ use raftscope::cluster::words::times::TimeStyle;
 use raftscope::entry::json_text;
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::entry::redact::holds_marker;
-use raftscope::error::Error;
 use raftscope::fsm::state::fold;
 use raftscope::fsm::table::TableName;
 use raftscope::ledger::LedgerFile;
@@ -28,13 +27,15 @@ use raftscope::rows::LogBodies;
 use raftscope::types::JobKey;
 
 use crate::cli::args::ask::NamespaceFlag;
+use crate::cli::args::invocation::Invocation;
+use crate::cli::args::invocation::OptionId;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::LiveFlag;
 use crate::cli::args::source::live_past::PastQuestion;
-use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::{EvidenceSource, SourceRequest};
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 use tags::VersionTags;
@@ -109,7 +110,7 @@ enum SpecFormat {
 }
 
 impl SpecCommand {
-    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         let range = Range { since: None, until: self.until };
         self.selection = Selection::for_history(Filter::default(), range, &MessageTypes::new());
         self.selection.add_namespace(&self.namespace);
@@ -118,26 +119,26 @@ impl SpecCommand {
         }
         let form = if self.all { OperandForm::Path } else { OperandForm::RequiredJob };
         let need = PastQuestion::Specification.need();
-        let request = SourceRequest::new(line, &self.replay, &self.operands, form);
+        let request = SourceRequest::new(invocation, &self.replay, &self.operands, form);
         let source = request.or_cluster(&self.live, need).resolve(&mut self.selection, reporter)?;
         if self.all
             && let Some(folder) = &self.output
         {
             return self.write_all(folder, &source, reporter);
         }
-        line.warn_of_unused(&["output"], "without --all", reporter);
+        invocation.warn_of_unused(&[OptionId::Output], "without --all", reporter);
         self.version = self.number_or_tag.as_ref().and_then(|text| text.parse().ok());
         let tag = self.number_or_tag.clone().filter(|_| self.version.is_none());
         let name = self.selection.name_text().unwrap_or_default().to_owned();
         if let Some(ledger) = source.ledger() {
             if tag.is_some() {
                 let text = "--version: a ledger needs the number; `raftscope history` shows which version was tagged";
-                return Err(Error::Usage(text.into()));
+                return Err(CommandError::usage(text));
             }
             return self.of_ledger(&name, ledger, &source, reporter);
         }
         let replay = source.replay_whole_log(&self.selection, reporter)?;
-        let replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
+        let replay = replay.ok_or_else(|| CommandError::out_of_evidence("the log is empty"))?;
         self.print_from(&name, tag, replay, &source, reporter)
     }
 
@@ -148,7 +149,7 @@ impl SpecCommand {
         mut replay: Replay,
         source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<Exit, Error> {
+    ) -> Result<Exit, CommandError> {
         // The base and the entries up to it tell more about an earlier version, such as its number.
         let until = Some(replay.range.1).filter(|until| *until < replay.base.index());
         replay.range.1 = replay.range.1.max(replay.base.index());
@@ -196,7 +197,7 @@ impl SpecCommand {
         ledger: &LedgerFile,
         source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<Exit, Error> {
+    ) -> Result<Exit, CommandError> {
         if let Some(warning) = ledger.unrecorded_specs()? {
             reporter.warn(warning);
         }
@@ -205,7 +206,7 @@ impl SpecCommand {
             reporter,
         )?;
         let missing = |error| crate::cli::args::source::ledger::unless_in_gap(error, &span, &self.replay, reporter);
-        let key = ledger.find_job(name, self.selection.namespace()).map_err(missing)?;
+        let key = ledger.find_job(name, self.selection.namespace()).map_err(|error| missing(error.into()))?;
         let (_, mut until) = span.entries.unwrap_or_default();
         let (spec, unproven) = loop {
             let spec = ledger.spec(&key, self.version, until)?.ok_or_else(|| missing(self.not_found(&key)))?;
@@ -228,10 +229,10 @@ impl SpecCommand {
         Ok(if self.replay.allow_incomplete { exit } else { Exit::Incomplete })
     }
 
-    fn not_found(&self, key: &JobKey) -> Error {
+    fn not_found(&self, key: &JobKey) -> CommandError {
         let what = self.version.map_or("specification".to_owned(), |n| format!("version {n}"));
         let when = self.until.map(|until| format!(" as of {until}")).unwrap_or_default();
-        Error::Usage(format!("there is no {what} of job {key} here{when}"))
+        CommandError::usage(format!("there is no {what} of job {key} here{when}"))
     }
 
     fn print(
@@ -241,7 +242,7 @@ impl SpecCommand {
         version: Option<u64>,
         source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<(), Error> {
+    ) -> Result<(), CommandError> {
         let text = self.text(spec, version, source, reporter)?;
         crate::cli::print(&text)?;
         if holds_marker(&String::from_utf8_lossy(&text)) {
@@ -267,7 +268,7 @@ impl SpecCommand {
         version: Option<u64>,
         source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<Vec<u8>, Error> {
+    ) -> Result<Vec<u8>, CommandError> {
         if self.json || self.format == Some(SpecFormat::Json) {
             return Ok(json(spec, reporter));
         }
@@ -293,7 +294,7 @@ impl SpecCommand {
                 reporter.warn(doubt);
                 Ok(file.source.clone().into())
             }
-            (None, Some(doubt)) if wants_file => Err(Error::Usage(format!("{doubt}; use --json instead"))),
+            (None, Some(doubt)) if wants_file => Err(CommandError::usage(format!("{doubt}; use --json instead"))),
             (file, doubt) => {
                 let hint = if file.is_some() { "; --hcl prints it" } else { "" };
                 reporter.note(format!("{}{hint}; this is JSON for `nomad job run -json`", doubt.unwrap_or_default()));
@@ -304,14 +305,14 @@ impl SpecCommand {
 }
 
 /// Fails if a cluster has shown the job only in its list of jobs, which would pass for a specification without groups.
-fn require_specification(job: &JobKey, replay: &Replay) -> Result<(), Error> {
+fn require_specification(job: &JobKey, replay: &Replay) -> Result<(), CommandError> {
     let state = replay.state();
     if !state.versions(&fold(job)).is_empty() {
         return Ok(());
     }
     let right = state.coverage().and_then(|coverage| coverage.of(TableName::JobVersions).missing_right.as_ref());
     let advice = right.map(|right| format!("; the token needs the right \"{right}\"")).unwrap_or_default();
-    Err(Error::OutOfEvidence(format!("the specification of {job} could not be read{advice}")))
+    Err(CommandError::out_of_evidence(format!("the specification of {job} could not be read{advice}")))
 }
 
 fn json(spec: &JobSpec, reporter: &Reporter) -> Vec<u8> {

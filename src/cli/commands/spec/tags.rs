@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use raftscope::entry::message::Message;
-use raftscope::error::Error;
 use raftscope::fsm::state::{State, fold};
 use raftscope::replay::{Rebased, Replayed, Subscriber};
 use raftscope::types::{Index, JobKey, Term};
+
+use crate::cli::error::CommandError;
 
 /// The tags of one job. They outlast a purge, as its specifications do.
 pub struct VersionTags {
@@ -19,11 +20,11 @@ impl VersionTags {
         VersionTags { job, versions: BTreeMap::new() }
     }
 
-    pub fn version(&self, tag: &str) -> Result<u64, Error> {
+    pub fn version(&self, tag: &str) -> Result<u64, CommandError> {
         self.versions.get(tag).copied().ok_or_else(|| {
             let tags = self.versions.keys().cloned().collect::<Vec<_>>().join(", ");
             let hint = if tags.is_empty() { "give a number".to_owned() } else { format!("its tags are {tags}") };
-            Error::Usage(format!("--version: no version of job {} has the tag `{tag}`; {hint}", self.job))
+            CommandError::usage(format!("--version: no version of job {} has the tag `{tag}`; {hint}", self.job))
         })
     }
 

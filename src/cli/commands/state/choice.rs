@@ -1,6 +1,5 @@
 //! Applies `--filter`, `--since` and `--limit` to the rows of a state.
 
-use raftscope::error::Error;
 use raftscope::evidence::{LogType, Record};
 use raftscope::fsm::table::TableName;
 use raftscope::query::filter::rows::{field, job_fact};
@@ -11,6 +10,7 @@ use raftscope::rows::{self, KeyedRow, Row};
 use raftscope::types::{Index, Term};
 
 use crate::cli::args::selection::Selection;
+use crate::cli::error::CommandError;
 
 /// Which rows of a state are printed. `index`, `term` and `type` of a row are those of the entry that changed it last;
 /// `parent` and `status` of a row that names a job are that job's.
@@ -23,12 +23,12 @@ pub struct RowChoice<'c> {
 
 impl RowChoice<'_> {
     /// The wanted rows of these tables, of the state that the replay has reached.
-    pub fn choose(&self, tables: &[TableName]) -> Result<Vec<TableRows>, Error> {
+    pub fn choose(&self, tables: &[TableName]) -> Result<Vec<TableRows>, CommandError> {
         self.at_least(usize::MAX, tables)
     }
 
     /// Leaves the later tables empty once the earlier ones have `needed` wanted rows.
-    pub fn at_least(&self, mut needed: usize, tables: &[TableName]) -> Result<Vec<TableRows>, Error> {
+    pub fn at_least(&self, mut needed: usize, tables: &[TableName]) -> Result<Vec<TableRows>, CommandError> {
         let mut found = Vec::new();
         for &table in tables {
             let wanted = if needed > 0 { self.wanted_rows(table)? } else { Vec::new() };
@@ -38,7 +38,7 @@ impl RowChoice<'_> {
         Ok(found)
     }
 
-    fn wanted_rows(&self, table: TableName) -> Result<Vec<KeyedRow>, Error> {
+    fn wanted_rows(&self, table: TableName) -> Result<Vec<KeyedRow>, CommandError> {
         let mut rows = rows::all(table, self.replay.state());
         if self.since.is_some() || !self.rows.filter.is_empty() {
             let mut is_wanted = Vec::with_capacity(rows.len());

@@ -26,15 +26,16 @@ use counts::KnownCounts;
 use json::StateLimits;
 
 use crate::cli::args::ask::NamespaceFlag;
+use crate::cli::args::invocation::Invocation;
 use crate::cli::args::job_operand::JobOperands;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::json_log::ExcerptFlag;
 use crate::cli::args::source::live::{LiveFlag, LiveNeed};
-use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::partial;
 use crate::cli::args::source::{EvidenceSource, SourceRequest};
+use crate::cli::error::CommandError;
 use crate::cli::legacy::db::LedgerFlag;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -95,7 +96,7 @@ fn limited_tables(tables: &[TableName], state: &State) -> Vec<CoverageRow> {
 }
 
 impl StateCommand {
-    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         if self.output.style.width.is_none() {
             self.output.by_default(Format::Json);
         }
@@ -107,11 +108,11 @@ impl StateCommand {
             columns::sort_for_people(&mut tables);
         }
         if self.output.style.format == Format::Csv && tables.len() != 1 && !self.claims {
-            return Err(Error::Usage("--format csv holds one table; name it, as in --tables Jobs".into()));
+            return Err(CommandError::usage("--format csv holds one table; name it, as in --tables Jobs"));
         }
         let need = LiveNeed::Tables(self.tables_to_read(&tables));
         self.selection.add_namespace(&self.namespace);
-        let request = SourceRequest::new(line, &self.replay, &self.operands.operands, OperandForm::Job);
+        let request = SourceRequest::new(invocation, &self.replay, &self.operands.operands, OperandForm::Job);
         let source = request.or_cluster(&self.live, need).resolve(&mut self.selection, reporter)?;
         if self.claims {
             return self.print_claims(&source, reporter);
@@ -121,10 +122,10 @@ impl StateCommand {
             Ok(None) => {
                 return self.print_empty(&tables).map(|()| source.exit_without_entries(Exit::Success, reporter));
             }
-            Err(Error::OutOfEvidence(reason)) => {
+            Err(reason) if matches!(reason.cause, Error::OutOfEvidence(_)) => {
                 return match self.known_counts(&tables, &source, reporter) {
-                    Some(counts) => self.print_counts(&counts, &reason, reporter),
-                    None => Err(Error::OutOfEvidence(reason)),
+                    Some(counts) => self.print_counts(&counts, &reason.to_string(), reporter),
+                    None => Err(reason),
                 };
             }
             Err(error) => return Err(error),
@@ -182,7 +183,7 @@ impl StateCommand {
     }
 
     /// Returns `None` for an empty range.
-    fn replay_to_state(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Option<Replay>, Error> {
+    fn replay_to_state(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Option<Replay>, CommandError> {
         if !self.db.is_given() {
             return source.replay_to_state(&self.selection, reporter);
         }
@@ -202,7 +203,7 @@ impl StateCommand {
     }
 
     /// Prints the reconstructed counts of an entry. `reason` says why its state is not printed.
-    fn print_counts(&self, counts: &KnownCounts, reason: &str, reporter: &Reporter) -> Result<Exit, Error> {
+    fn print_counts(&self, counts: &KnownCounts, reason: &str, reporter: &Reporter) -> Result<Exit, CommandError> {
         counts.print(&self.output, self.selection.max_rows())?;
         // The output looks like a whole state, so even a quiet run warns.
         reporter.immediate().warn(format!("{}: {reason}", counts.limits()));
@@ -251,7 +252,12 @@ impl StateCommand {
 
     /// Removes the tables that the evidence lacks, so that none is printed as empty. It returns false if rows that the
     /// user has asked for are missing.
-    fn keep_known(&self, tables: &mut Vec<TableName>, state: &State, reporter: &Reporter) -> Result<bool, Error> {
+    fn keep_known(
+        &self,
+        tables: &mut Vec<TableName>,
+        state: &State,
+        reporter: &Reporter,
+    ) -> Result<bool, CommandError> {
         let Some(coverage) = state.coverage() else { return Ok(true) };
         let is_in_jq = |table: &TableName| self.output.style.jq.as_ref().is_some_and(|jq| jq.mentions(table.name()));
         if !self.replay.allow_incomplete {
@@ -271,9 +277,9 @@ impl StateCommand {
     }
 
     /// `--filter` and `--since` choose the volumes.
-    fn print_claims(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
+    fn print_claims(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, CommandError> {
         let Some(replay) = self.replay_to_state(source, reporter)? else {
-            return self.output.rows(claims::FIELDS).finish().map(|()| Exit::Success);
+            return Ok(self.output.rows(claims::FIELDS).finish().map(|()| Exit::Success)?);
         };
         let choice = RowChoice { rows: &self.selection, replay: &replay, since: replay.since() };
         let claims = claims::of_rows(&choice.choose(&claims::TABLES)?, &replay)?;
@@ -290,11 +296,11 @@ impl StateCommand {
     }
 
     /// Without a log, the state has no rows.
-    fn print_empty(&self, tables: &[TableName]) -> Result<(), Error> {
+    fn print_empty(&self, tables: &[TableName]) -> Result<(), CommandError> {
         let tables: Vec<TableRows> = tables.iter().map(|table| (*table, Vec::new())).collect();
         match self.output.style.format {
             Format::Table | Format::Csv | Format::Ndjson => Ok(()),
-            _ => json::print_document(&self.output, &tables, StateLimits::default(), &mut |_, _| Ok(())),
+            _ => Ok(json::print_document(&self.output, &tables, StateLimits::default(), &mut |_, _| Ok(()))?),
         }
     }
 }

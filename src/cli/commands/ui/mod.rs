@@ -7,14 +7,14 @@
 mod serve;
 
 use clap::Args;
-use raftscope::error::Error;
 use raftscope::replay::range::LogMoment;
 
 use crate::cli::args::flags::TypeNames;
+use crate::cli::args::invocation::Invocation;
 use crate::cli::args::paths::PathArg;
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::options::CommandLine;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
@@ -51,12 +51,12 @@ pub struct UiCommand {
 }
 
 impl UiCommand {
-    pub fn run(self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
-        self.serve(&EvidenceSource::at(line, &self.replay, &self.path.one("ui")?, reporter)?, reporter)
+    pub fn run(self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
+        self.serve(&EvidenceSource::at(invocation, &self.replay, &self.path.one("ui")?, reporter)?, reporter)
     }
 
     #[cfg(not(unix))]
-    fn serve(&self, _: &EvidenceSource, _: &Reporter) -> Result<Exit, Error> {
-        Err(Error::Usage("ui needs a Unix system; use `raftscope report` on this one".into()))
+    fn serve(&self, _: &EvidenceSource, _: &Reporter) -> Result<Exit, CommandError> {
+        Err(CommandError::usage("ui needs a Unix system; use `raftscope report` on this one"))
     }
 }

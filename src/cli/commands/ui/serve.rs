@@ -14,19 +14,20 @@ use raftscope::replay::range::Range;
 use super::UiCommand;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::EvidenceSource;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 use crate::cli::print;
 
 impl UiCommand {
-    pub(super) fn serve(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
+    pub(super) fn serve(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, CommandError> {
         let program = NomadProgram::find()?;
         let number = self.port.unwrap_or_default();
         let failed = |error| Error::Room(format!("cannot listen on 127.0.0.1:{number}: {error}").into());
         let port = ApiPort::bind(number).map_err(failed)?;
         let files = thread::spawn(|| UiFiles::start(program));
         let subject = self.subject(source, reporter);
-        let files = files.join().map_err(|_| Error::Internal("see the message above".into()))?;
+        let files = files.join().map_err(|_| CommandError::internal("see the message above"))?;
         let (subject, marks) = subject?;
         let site = UiSite::new(subject, marks, files?, &port)?;
         // The command has no end that warnings could wait for.
@@ -37,10 +38,10 @@ impl UiCommand {
         Ok(Exit::Success)
     }
 
-    fn subject(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<(UiSubject, PendingMarks), Error> {
+    fn subject(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<(UiSubject, PendingMarks), CommandError> {
         let path = source.path();
         let replay = source.replay(&Selection::within(Range::default(), &self.types.0), Purpose::History, reporter)?;
-        let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
+        let mut replay = replay.ok_or_else(|| CommandError::out_of_evidence("the log is empty"))?;
         crate::cli::args::source::partial::note_missing_tables(replay.state(), reporter);
         let until = self.until.map(|moment| MomentRange::of(&replay).until(moment, &replay, reporter)).transpose()?;
         let mut states = SavedStates::new(&replay);

@@ -3,7 +3,6 @@
 use std::path::Path;
 
 use raftscope::doctor::IdPrefix;
-use raftscope::error::Error;
 use raftscope::ledger::{LedgerFile, LedgerSpan};
 use raftscope::query::filter::Filter;
 use raftscope::replay::Replay;
@@ -13,6 +12,7 @@ use raftscope::run::diagnosis::{DiagnosisQuestion, DiagnosisSource, UnmatchedId,
 
 use super::{SHORT_ID, WhyCommand};
 use crate::cli::commands::doctor::ProblemListing;
+use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
 /// A small number is an entry, even if the evidence lacks that entry.
@@ -28,7 +28,7 @@ impl WhyCommand {
         replay: &mut Replay,
         path: &Path,
         reporter: &Reporter,
-    ) -> Result<bool, Error> {
+    ) -> Result<bool, CommandError> {
         let Some(id) = as_id(what) else { return Ok(false) };
         let everything = Filter::default();
         let request = AuditRequest::new(&everything, &self.types.0);
@@ -47,7 +47,7 @@ impl WhyCommand {
         span: &LedgerSpan,
         path: &Path,
         reporter: &Reporter,
-    ) -> Result<bool, Error> {
+    ) -> Result<bool, CommandError> {
         let Some(id) = as_id(what) else { return Ok(false) };
         self.incident(&id, DiagnosisSource::Ledger { ledger, span, has_ended_too: false }, path, reporter)
     }
@@ -58,7 +58,7 @@ impl WhyCommand {
         source: DiagnosisSource<'_>,
         path: &Path,
         reporter: &Reporter,
-    ) -> Result<bool, Error> {
+    ) -> Result<bool, CommandError> {
         let problems = DiagnosisQuestion::about_problems(&self.selection.filter, path);
         let diagnosis = diagnose(source, &DiagnosisQuestion { id: Some(id), ..problems }, reporter)?;
         if diagnosis.unmatched_id == Some(UnmatchedId::Unknown) {

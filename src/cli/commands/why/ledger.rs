@@ -5,7 +5,6 @@ use raftscope::audit::words::job_name;
 use raftscope::cluster::words::entry_and_term;
 use raftscope::cluster::words::times::TimeStyle;
 use raftscope::entry::message_type::short;
-use raftscope::error::Error;
 use raftscope::fsm::outcome::Outcome;
 use raftscope::ledger::{LedgerFile, LedgerSpan, StoredEntry};
 use raftscope::query::history::senders::Namesakes;
@@ -20,6 +19,7 @@ use super::{
 };
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::ledger::{judge, unless_in_gap};
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
@@ -41,7 +41,7 @@ impl WhyCommand {
         ledger: &LedgerFile,
         source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<Exit, Error> {
+    ) -> Result<Exit, CommandError> {
         let all = ledger.event_span(&Range::default(), reporter)?;
         let namesakes = ledger.namesakes(&all)?;
         let moment = what.parse::<LogMoment>().ok();
@@ -74,7 +74,9 @@ impl WhyCommand {
             }
             (not_a_name, None) => {
                 if !self.print_acts(ledger.refusals(what)?, ledger, &namesakes)? {
-                    not_a_name.transpose().map_err(|error| unless_in_gap(error, &all, &self.replay, reporter))?;
+                    not_a_name
+                        .transpose()
+                        .map_err(|error| unless_in_gap(error.into(), &all, &self.replay, reporter))?;
                     let doubt = if ledger.has_unknown_outcomes()? {
                         "; how the entries that no run could replay ended is unknown"
                     } else {
@@ -89,11 +91,11 @@ impl WhyCommand {
     }
 
     /// False if there are none.
-    fn print_acts(&self, acts: Vec<Act>, ledger: &LedgerFile, namesakes: &Namesakes) -> Result<bool, Error> {
+    fn print_acts(&self, acts: Vec<Act>, ledger: &LedgerFile, namesakes: &Namesakes) -> Result<bool, CommandError> {
         let mut lines = self.lines(Wanted { only: Some(Box::new(|_| true)), ..Wanted::default() });
         lines.learn_entries(&acts, ledger)?;
         lines.print(acts, namesakes)?;
-        lines.finish()
+        Ok(lines.finish()?)
     }
 
     pub(super) fn stored_entry(
@@ -102,10 +104,10 @@ impl WhyCommand {
         ledger: &LedgerFile,
         namesakes: &Namesakes,
         reporter: &Reporter,
-    ) -> Result<Exit, Error> {
+    ) -> Result<Exit, CommandError> {
         let mut span: LedgerSpan = ledger.event_span(&Range { since: None, until: Some(moment) }, reporter)?;
         let Some((_, at)) = span.entries else {
-            return Err(Error::OutOfEvidence("there is no entry to explain".into()));
+            return Err(CommandError::out_of_evidence("there is no entry to explain"));
         };
         let mut acts = ledger.acts_at(at)?;
         let Some(entry) = ledger.entry(at, &acts)? else {
@@ -113,7 +115,7 @@ impl WhyCommand {
             return if self.print_acts(acts, ledger, namesakes)? {
                 Ok(Exit::Success)
             } else {
-                Err(Error::OutOfEvidence(format!("the ledger lacks entry {at}")))
+                Err(CommandError::out_of_evidence(format!("the ledger lacks entry {at}")))
             };
         };
         let broken_counts = ledger.counts_broken_by(at)?;

@@ -9,7 +9,6 @@ mod panic;
 
 use clap::Args;
 use raftscope::entry::message::Message;
-use raftscope::error::Error;
 use raftscope::fsm::id::Id;
 use raftscope::query::filter::Filter;
 use raftscope::query::history::chain::ChainTracer;
@@ -29,15 +28,17 @@ use raftscope::types::{Index, JobKey};
 use super::history::EventLines;
 use crate::cli::args::ask::{ActFilterFlag, AskFlags};
 use crate::cli::args::flags::TypeNames;
+use crate::cli::args::invocation::Invocation;
+use crate::cli::args::invocation::OptionId;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::json_log::ExcerptFlag;
 use crate::cli::args::source::live::LiveFlag;
 use crate::cli::args::source::live_past::PastQuestion;
-use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::partial;
 use crate::cli::args::source::{EvidenceSource, SourceRequest};
+use crate::cli::error::CommandError;
 use crate::cli::legacy::keys::WhyDocument;
 use crate::cli::output::changes;
 use crate::cli::output::exit::Exit;
@@ -87,13 +88,13 @@ pub struct WhyCommand {
 }
 
 impl WhyCommand {
-    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         self.selection =
             Selection::for_history(self.filter_flag.parse(&self.types.0)?, Range::default(), &self.types.0);
         self.selection.add_options(&self.ask);
         self.selection.narrow_to_sender();
         let need = PastQuestion::ObjectHistory.need();
-        let request = SourceRequest::new(line, &self.replay, &self.ask.operands, OperandForm::RequiredText);
+        let request = SourceRequest::new(invocation, &self.replay, &self.ask.operands, OperandForm::RequiredText);
         let source = request.or_cluster(&self.live, need).resolve(&mut self.selection, reporter)?;
         let what = self.selection.name_text().unwrap_or_default();
         let panic = PanicClue::read(what);
@@ -102,12 +103,12 @@ impl WhyCommand {
         }
         if let Some(ledger) = source.ledger() {
             return match &panic {
-                Some(clue) => self.panic_in_ledger(clue, ledger, reporter),
+                Some(clue) => Ok(self.panic_in_ledger(clue, ledger, reporter)?),
                 None => self.of_ledger(what, ledger, &source, reporter),
             };
         }
         let replay = source.replay_whole_log(&self.selection, reporter)?;
-        let replay = replay.ok_or_else(|| Error::OutOfEvidence("there is no entry to explain".into()))?;
+        let replay = replay.ok_or_else(|| CommandError::out_of_evidence("there is no entry to explain"))?;
         self.of_replay(what, panic, replay, &source, reporter)
     }
 
@@ -118,7 +119,7 @@ impl WhyCommand {
         mut replay: Replay,
         source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<Exit, Error> {
+    ) -> Result<Exit, CommandError> {
         if let Some(evidence) = partial::name_without_log(&replay.evidence)
             && (panic.is_some() || PanicClue::is_about_missing_entry(what))
         {
@@ -126,10 +127,10 @@ impl WhyCommand {
             return Ok(Exit::Findings);
         }
         if PanicClue::is_about_missing_entry(what) {
-            return self.missing_entries(&replay, reporter);
+            return Ok(self.missing_entries(&replay, reporter)?);
         }
         if let Some(clue) = &panic {
-            return self.panic_in_log(clue, replay, reporter);
+            return Ok(self.panic_in_log(clue, replay, reporter)?);
         }
         let question = Question::of(what, self.selection.namespace(), &replay, reporter);
         let is_unknown = matches!(question, Err(_) | Ok(Question::Error { .. }));
@@ -144,7 +145,7 @@ impl WhyCommand {
                 self.print(wanted, None, &mut replay, reporter)?;
             }
             Question::Entry(_) if !self.selection.filter.is_empty() => {
-                return Err(Error::Usage("why: --by and --filter choose among several entries; leave them out".into()));
+                return Err(CommandError::usage("why: --by and --filter choose among several entries; leave them out"));
             }
             Question::Entry(at) => {
                 warn_of_selection(source, reporter);
@@ -183,7 +184,7 @@ impl WhyCommand {
         replay: &mut Replay,
         source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<(), Error> {
+    ) -> Result<(), CommandError> {
         let mut wanted = Wanted::default();
         let mut traced = None;
         if matches!(subject, Subject::Alloc(_) | Subject::Eval(_) | Subject::Job(_)) {
@@ -220,11 +221,11 @@ impl WhyCommand {
         Some(id)
     }
 
-    fn say_still_runs(&self, alloc: &Id, reporter: &Reporter) -> Result<(), Error> {
+    fn say_still_runs(&self, alloc: &Id, reporter: &Reporter) -> Result<(), CommandError> {
         let text =
             format!("{:.8} was told to stop, but still runs, according to its client's last report", alloc.to_string());
         if self.output.style.format == Format::Table {
-            return self.output.text(&format!("\nAllocation {text}.\n"));
+            return Ok(self.output.text(&format!("\nAllocation {text}.\n"))?);
         }
         reporter.note(format!("allocation {text}"));
         Ok(())
@@ -247,7 +248,7 @@ impl WhyCommand {
         traced: Option<&Id>,
         replay: &mut Replay,
         reporter: &Reporter,
-    ) -> Result<(), Error> {
+    ) -> Result<(), CommandError> {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let history = ActHistory::answering(&wanted, replay, &bodies);
@@ -264,15 +265,15 @@ impl WhyCommand {
     }
 
     /// Prints the requests that ended with an error; false if there are none.
-    fn refusals(&self, error: &str, replay: &mut Replay, reporter: &Reporter) -> Result<bool, Error> {
+    fn refusals(&self, error: &str, replay: &mut Replay, reporter: &Reporter) -> Result<bool, CommandError> {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let history = ActHistory::of_error(error, replay, &bodies);
         let wanted = Wanted { only: Some(Box::new(|_| true)), ..Wanted::default() };
-        self.lines(wanted).of_replay(history, replay, reporter)
+        Ok(self.lines(wanted).of_replay(history, replay, reporter)?)
     }
 
-    fn explain(&self, at: Index, replay: &mut Replay, reporter: &Reporter) -> Result<(), Error> {
+    fn explain(&self, at: Index, replay: &mut Replay, reporter: &Reporter) -> Result<(), CommandError> {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut probe = EntryProbe::in_log(at, replay, &bodies);
@@ -290,18 +291,18 @@ impl WhyCommand {
         reporter.describe_end(replay);
         let Some(entry) = &probe.entry else {
             if evidence.log.facts().excerpt.is_some() && replay.reached.is_sure() {
-                return Err(Error::OutOfEvidence(format!(
+                return Err(CommandError::out_of_evidence(format!(
                     "the excerpt has no entry {at}; `raftscope logs` lists its entries"
                 )));
             }
             let why = replay.reached.stopped_by.iter().map(|damage| format!(": {}", damage.detail)).collect::<String>();
-            return Err(Error::OutOfEvidence(format!("the replay does not come to entry {at}{why}")));
+            return Err(CommandError::out_of_evidence(format!("the replay does not come to entry {at}{why}")));
         };
         let mut redactor = self.output.redactor_for(&[replay]);
         let mut explanation = Explanation::new(entry, &bodies, &self.types.0, &mut redactor, &replay.altered)?;
         let style = &self.output.style;
         if style.format == Format::Json {
-            return self.output.document(&WhyDocument::new(explanation, broken, &*evidence.log, at)?);
+            return Ok(self.output.document(&WhyDocument::new(explanation, broken, &*evidence.log, at)?)?);
         }
         if style.format == Format::Table {
             explanation.changes.retain(|line| !line.is_index_only());
@@ -312,7 +313,7 @@ impl WhyCommand {
                 return Ok(());
             }
         }
-        self.output.rows(changes::FIELDS).write_all(&explanation.changes)
+        Ok(self.output.rows(changes::FIELDS).write_all(&explanation.changes)?)
     }
 }
 
@@ -340,7 +341,11 @@ fn note_id_in_place_of_entry(what: &str, subject: &Subject, reporter: &Reporter)
 }
 
 fn warn_of_selection(source: &EvidenceSource, reporter: &Reporter) {
-    source.line().warn_of_unused(&["by", "filter", "namespace"], "on the explanation of one entry", reporter);
+    source.invocation().warn_of_unused(
+        &[OptionId::By, OptionId::Filter, OptionId::Namespace],
+        "on the explanation of one entry",
+        reporter,
+    );
 }
 
 /// What WHAT means in one log.
@@ -349,29 +354,29 @@ enum Question {
     Subject(Subject),
     /// With the reason why a single word names nothing.
     Error {
-        not_a_name: Option<Error>,
+        not_a_name: Option<CommandError>,
     },
 }
 
 impl Question {
-    fn of(what: &str, namespace: Option<&str>, replay: &Replay, reporter: &Reporter) -> Result<Self, Error> {
+    fn of(what: &str, namespace: Option<&str>, replay: &Replay, reporter: &Reporter) -> Result<Self, CommandError> {
         let subject = || subject::find(what, namespace, Haystack::Log(replay)).map(Question::Subject);
         let Ok(moment) = what.parse::<LogMoment>() else {
             // Several words are no name.
             return Ok(if what.contains(' ') {
                 Question::Error { not_a_name: None }
             } else {
-                subject().unwrap_or_else(|error| Question::Error { not_a_name: Some(error) })
+                subject().unwrap_or_else(|error| Question::Error { not_a_name: Some(error.into()) })
             });
         };
         let entry = moment.resolve_with_notes(&*replay.evidence.log, replay.range.0, replay.last(), reporter);
         let entry = match partial::name_without_log(&replay.evidence) {
             Some(evidence) if replay.evidence.coverage().is_some() => {
                 let text = format!("{evidence} has no log entries; to explain one, give a server's log");
-                let is_misuse = entry.is_err_and(|error| Exit::from(&error) == Exit::Failure);
-                Err(if is_misuse { Error::Usage(text) } else { Error::OutOfEvidence(text) })
+                let is_misuse = entry.is_err_and(|error| Exit::from(&CommandError::from(error)) == Exit::Failure);
+                Err(if is_misuse { CommandError::usage(text) } else { CommandError::out_of_evidence(text) })
             }
-            _ => entry.map(Question::Entry),
+            _ => Ok(Question::Entry(entry?)),
         };
         let can_be_id = what.len() >= SHORT_ID && (entry.is_err() || what.starts_with('0'));
         if can_be_id || is_too_high_for_index(what, replay.last()) { subject().or(entry) } else { entry }

@@ -1,7 +1,6 @@
 //! `why` for a pasted Go panic. No message repeats the paste, since its bytes can be secrets.
 
 use raftscope::entry::message_type::short;
-use raftscope::error::Error;
 use raftscope::ledger::LedgerFile;
 use raftscope::query::history::panic::{PanicCandidate, PanicClue};
 use raftscope::render::{Cell, Field, Format};
@@ -11,6 +10,7 @@ use raftscope::replay::range::{LogMoment, Range};
 
 use super::WhyCommand;
 use crate::cli::args::source::ledger::judge;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
@@ -31,7 +31,7 @@ impl WhyCommand {
         clue: &PanicClue,
         mut replay: Replay,
         reporter: &Reporter,
-    ) -> Result<Exit, Error> {
+    ) -> Result<Exit, CommandError> {
         match (&*clue.candidates(&*replay.evidence.log, &self.types.0)?, clue) {
             ([], PanicClue::Calls(_)) => return Ok(not_found(NO_CLUE, reporter)),
             ([], _) => {
@@ -48,7 +48,7 @@ impl WhyCommand {
     }
 
     /// Explains the panic of a server that could not read every entry after its newest snapshot.
-    pub(super) fn missing_entries(&self, replay: &Replay, reporter: &Reporter) -> Result<Exit, Error> {
+    pub(super) fn missing_entries(&self, replay: &Replay, reporter: &Reporter) -> Result<Exit, CommandError> {
         let Holdings { bounds, holes, snapshots } = &replay.holdings;
         let needed = snapshots.last().copied().unwrap_or_default().next();
         let lack = match (bounds, holes.iter().find(|hole| hole.last >= needed)) {
@@ -79,7 +79,7 @@ impl WhyCommand {
         clue: &PanicClue,
         ledger: &LedgerFile,
         reporter: &Reporter,
-    ) -> Result<Exit, Error> {
+    ) -> Result<Exit, CommandError> {
         let found = ledger.panic_candidates(clue, &self.types.0)?;
         let all = ledger.event_span(&Range::default(), reporter)?;
         if matches!(clue, PanicClue::Beginning(_)) {
@@ -102,13 +102,13 @@ impl WhyCommand {
         }
     }
 
-    fn list(&self, found: &[PanicCandidate], clue: &PanicClue, reporter: &Reporter) -> Result<(), Error> {
+    fn list(&self, found: &[PanicCandidate], clue: &PanicClue, reporter: &Reporter) -> Result<(), CommandError> {
         let advice = match clue {
             PanicClue::Beginning(_) | PanicClue::Part(_) => "paste more of its bytes, or",
             PanicClue::Whole(_) | PanicClue::Calls(_) => "a server stops at the first one that it applies;",
         };
         reporter.warn(format!("{} entries fit this panic; {advice} run `raftscope why INDEX`", found.len()));
-        self.output.rows(FIELDS).write_all(found)
+        Ok(self.output.rows(FIELDS).write_all(found)?)
     }
 
     /// A server that was rolled back panics on the types of later releases.

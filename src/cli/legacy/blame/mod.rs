@@ -7,7 +7,6 @@ use std::path::PathBuf;
 
 use clap::Args;
 use raftscope::entry::message_type::short;
-use raftscope::error::Error;
 use raftscope::fsm::row::Children;
 use raftscope::fsm::state::State;
 use raftscope::query::filter::JobFact;
@@ -16,17 +15,18 @@ use raftscope::replay::Purpose;
 use raftscope::types::{JobKey, suggest};
 use serde::Serialize;
 
+use crate::cli::args::invocation::Invocation;
 use crate::cli::args::operands;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::options::CommandLine;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
 mod units;
 
+use crate::cli::error::CommandError;
 use units::{CountUnit, UnitTracer};
 
 static FIELDS: &[Field<CountUnit>] = &[
@@ -82,11 +82,11 @@ pub struct BlameCommand {
 }
 
 impl BlameCommand {
-    pub fn run(self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         let ([id], path) = operands::split("blame", &self.operands, ["JOB"])?;
-        let source = EvidenceSource::at(line, &self.replay, &path, reporter)?;
+        let source = EvidenceSource::at(invocation, &self.replay, &path, reporter)?;
         let replay = source.replay(&self.selection, Purpose::History, reporter)?;
-        let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there are no entries to blame".into()))?;
+        let mut replay = replay.ok_or_else(|| CommandError::out_of_evidence("there are no entries to blame"))?;
         let rows = &self.selection;
         let mut tracer = UnitTracer { id: &id, types: &rows.types, parents: BTreeMap::new() };
         reporter.run(&mut replay, &mut [&mut tracer])?;
@@ -107,7 +107,7 @@ impl BlameCommand {
     }
 
     /// Prefers a job that exists at the end to one that was purged.
-    fn choose(&self, tracer: &UnitTracer<'_>, end: &State) -> Result<JobKey, Error> {
+    fn choose(&self, tracer: &UnitTracer<'_>, end: &State) -> Result<JobKey, CommandError> {
         let fits = |key: &&JobKey| self.namespace.as_deref().is_none_or(|namespace| *namespace == *key.namespace);
         let (existing, purged): (Vec<&JobKey>, Vec<&JobKey>) =
             tracer.parents.keys().filter(fits).partition(|key| end.summary(key).is_some());
@@ -116,7 +116,7 @@ impl BlameCommand {
         }
         let id = tracer.id;
         let namespaces = tracer.parents.keys().map(|key| &*key.namespace).collect::<Vec<_>>();
-        Err(Error::Usage(if namespaces.is_empty() {
+        Err(CommandError::usage(if namespaces.is_empty() {
             let parents = end.jobs().filter(|job| job.is_parent()).map(|job| &*job.key.id);
             format!("blame: there is no job `{id}` in this log{}", suggest::hint(id, parents))
         } else {
@@ -124,16 +124,16 @@ impl BlameCommand {
         }))
     }
 
-    fn print(&self, parent: &JobKey, children: Option<Children>, units: &[CountUnit]) -> Result<(), Error> {
+    fn print(&self, parent: &JobKey, children: Option<Children>, units: &[CountUnit]) -> Result<(), CommandError> {
         if self.output.style.format == Format::Json {
             let namespace = &*parent.namespace;
             let job = &*parent.id;
-            return self.output.document(&BlameDocument { schema_version: 1, namespace, job, children, units });
+            return Ok(self.output.document(&BlameDocument { schema_version: 1, namespace, job, children, units })?);
         }
         if self.output.style.format == Format::Table {
             self.output.text(&format!("{parent}: {}\n\n", children.map_or("no children counts".into(), counts)))?;
         }
-        self.output.rows(FIELDS).write_all(units)
+        Ok(self.output.rows(FIELDS).write_all(units)?)
     }
 }
 

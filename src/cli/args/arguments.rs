@@ -1,0 +1,251 @@
+//! Splits the program's arguments, once, into a command, its options and its operands.
+//!
+//! clap cannot do that alone. People write options with one dash, as in Nomad, and `-15m` as an operand. The time zone
+//! must be known before clap parses a time, and a line that clap refuses still needs a correction. So this module
+//! decides which words are values, and everything else uses its result.
+
+use std::ffi::OsString;
+use std::iter::Peekable;
+use std::path::{Path, PathBuf};
+use std::vec::IntoIter;
+
+use clap::{Arg, Command};
+use raftscope::replay::range::LogMoment;
+
+use super::guess::words;
+use super::line::{TypedLine, TypedOption, declared, misspelt};
+use super::source::{is_log_or_ledger, live};
+use crate::cli::legacy;
+
+/// These commands are newer than `raftscope PATH`, so a released command line can use their names for a log.
+const NEWER_COMMANDS: [&str; 1] = ["record"];
+
+pub struct Arguments {
+    /// The words for clap, which begin with the program's name.
+    pub words: Vec<OsString>,
+    /// The meaning of the words before `--`. The words after it can be another program's.
+    pub line: TypedLine,
+    /// The value of the last `--tz`.
+    pub zone: Option<String>,
+    /// The position of the command in `words`.
+    command_position: Option<usize>,
+    /// The first operand as it was typed, because a path need not be text.
+    first_operand: Option<PathBuf>,
+}
+
+type Remaining = Peekable<IntoIter<OsString>>;
+
+impl Arguments {
+    pub fn split(args: Vec<OsString>, program: &Command) -> Self {
+        let mut remaining = args.into_iter().peekable();
+        let mut arguments = Arguments {
+            words: remaining.next().into_iter().collect(),
+            line: TypedLine::default(),
+            zone: None,
+            command_position: None,
+            first_operand: None,
+        };
+        while let Some(word) = remaining.next_if(|word| word != "--") {
+            let text = word.to_string_lossy().into_owned();
+            if let Some(credential) = TypedCredential::of(&text) {
+                arguments.line.credential = Some(credential.variable);
+                if !credential.has_value {
+                    skip_secret(&mut remaining);
+                }
+            } else if let Some(option) = TypedOption::parse(&text) {
+                arguments.add_option(word, option, &mut remaining, program);
+            } else {
+                arguments.add_command_or_operand(word, text, program);
+            }
+        }
+        let separator = arguments.words.len();
+        arguments.words.extend(remaining);
+        if arguments.first_operand.is_none() {
+            arguments.first_operand = arguments.words.get(separator + 1).map(PathBuf::from);
+        }
+        arguments
+    }
+
+    fn add_option(&mut self, word: OsString, mut option: TypedOption, remaining: &mut Remaining, program: &Command) {
+        let word = with_two_dashes(word);
+        let is_zone = option.name == "tz" && word.to_string_lossy().starts_with("--tz");
+        self.words.push(word);
+        if option.value.is_none() {
+            let kind = ValueKind::of(&option.name, self.command(program), program);
+            if let Some(value) = remaining.next_if(|next| kind.accepts(&next.to_string_lossy())) {
+                option.value = Some(value.to_string_lossy().into_owned());
+                self.words.push(value);
+            }
+        }
+        if is_zone && option.value.is_some() {
+            self.zone.clone_from(&option.value);
+        }
+        self.line.options.push(option);
+    }
+
+    fn add_command_or_operand(&mut self, word: OsString, text: String, program: &Command) {
+        let is_first = self.line.command.is_none() && self.line.operands.is_empty();
+        if is_first && let Some(command) = program.find_subcommand(&text) {
+            self.line.command = Some(command.get_name().to_owned());
+            self.command_position = Some(self.words.len());
+            self.words.push(word);
+            return;
+        }
+        self.first_operand.get_or_insert_with(|| word.clone().into());
+        // clap would take `-15m` for options, and `15m` means the same.
+        if self.line.command.is_some()
+            && let Some(duration) = text.strip_prefix('-')
+            && !duration.starts_with('-')
+            && matches!(duration.parse(), Ok(LogMoment::Ago(_)))
+        {
+            self.words.push(duration.into());
+            self.line.operands.push(duration.to_owned());
+        } else {
+            self.words.push(word);
+            self.line.operands.push(text);
+        }
+    }
+
+    /// Returns the command that was typed.
+    pub fn command<'p>(&self, program: &'p Command) -> Option<&'p Command> {
+        program.find_subcommand(self.line.command.as_ref()?)
+    }
+
+    /// Completes the guesses that have only one meaning. With `--live`, options may come before the command, and
+    /// `raftscope --live` is `raftscope doctor --live`.
+    pub fn put_in_usual_order(&mut self, program: &Command) {
+        let is_live = self.line.has("live");
+        if let Some(position) = self.command_position {
+            if is_live {
+                let command = self.words.remove(position);
+                self.words.insert(1, command);
+                self.command_position = Some(1);
+            }
+            return;
+        }
+        let operands = self.line.operands.as_slice();
+        if operands == ["version"] && !is_log_or_ledger(Path::new("version")) {
+            self.words.truncate(1);
+            self.words.push("--version".into());
+        } else if self.asks_help_command() || (operands.is_empty() && self.asks_version()) {
+            self.words.retain(|word| word != live::OPTION);
+        } else if is_live
+            && words::NomadAction::of(operands).is_none()
+            && words::meant_command(operands, program).is_none()
+        {
+            self.words.insert(1, "doctor".into());
+            self.line.command = Some("doctor".to_owned());
+            self.command_position = Some(1);
+        }
+    }
+
+    /// Returns true for `raftscope help` and `raftscope help COMMAND`.
+    pub fn asks_help_command(&self) -> bool {
+        self.line.command.is_none() && self.line.operands.first().is_some_and(|word| word == "help")
+    }
+
+    fn asks_version(&self) -> bool {
+        self.line.has("version") || self.line.has("V")
+    }
+
+    /// Returns true for `raftscope PATH`, and for `raftscope` in a directory that has a log.
+    pub fn asks_front_page(&self) -> bool {
+        let asks_about_program = self.line.has("help") || self.line.has("h") || self.asks_version();
+        let command_word = self.command_position.and_then(|position| self.words.get(position));
+        let path = match (command_word, &self.first_operand) {
+            (None, Some(path)) if !self.asks_help_command() => path,
+            (None, None) if !asks_about_program => Path::new("."),
+            (Some(word), None) if !asks_about_program && NEWER_COMMANDS.iter().any(|name| word == name) => {
+                Path::new(word)
+            }
+            _ => return false,
+        };
+        is_log_or_ledger(path)
+    }
+}
+
+/// Says which word after an option is its value.
+#[derive(Clone, Copy)]
+enum ValueKind {
+    /// The option is a switch.
+    None,
+    /// The value does not look like an option.
+    Plain,
+    /// The value may begin with a dash, as in `--jq -length`.
+    Any,
+}
+
+impl ValueKind {
+    /// Also knows the options of other commands and other tools, so that a correction keeps their values.
+    fn of(name: &str, command: Option<&Command>, program: &Command) -> Self {
+        let name = words::counterpart(&words::OPTION_SYNONYMS, name).unwrap_or(name);
+        let mut commands = command.into_iter().chain([program]).chain(program.get_subcommands());
+        if let Some(option) = commands.find_map(|command| declared(command, name)) {
+            return ValueKind::of_declared(option);
+        }
+        let is_misspelt_with_value =
+            command.and_then(|command| misspelt(command, name)).is_some_and(|meant| meant.get_action().takes_values());
+        if words::takes_value(name) || is_misspelt_with_value { ValueKind::Plain } else { ValueKind::None }
+    }
+
+    fn of_declared(option: &Arg) -> Self {
+        if !option.get_action().takes_values() {
+            ValueKind::None
+        } else if option.is_allow_hyphen_values_set() {
+            ValueKind::Any
+        } else {
+            ValueKind::Plain
+        }
+    }
+
+    fn accepts(self, word: &str) -> bool {
+        // An error about an invalid value would repeat a credential.
+        if word == "--" || TypedCredential::of(word).is_some() {
+            return false;
+        }
+        match self {
+            ValueKind::None => false,
+            ValueKind::Plain => TypedOption::parse(word).is_none(),
+            ValueKind::Any => true,
+        }
+    }
+}
+
+/// Gives a second dash to an option in Nomad's style, such as `-last-index=5` or `-json`. No group of short options is
+/// as long, except that `-o` can have its value attached.
+fn with_two_dashes(word: OsString) -> OsString {
+    let name = word.to_str().and_then(|text| text.strip_prefix('-')).unwrap_or_default();
+    let is_word = name.bytes().take(4).all(|c| c.is_ascii_lowercase() || c == b'-');
+    let is_long = name.len() > 3 && is_word && !name.starts_with(['-', 'o']);
+    let is_listed = name.split('=').next().is_some_and(|name| legacy::ONE_DASH.contains(&name));
+    if is_long || is_listed { format!("--{name}").into() } else { word }
+}
+
+/// The characters that people put between the name of a credential and its value.
+const SEPARATORS: [char; 3] = ['=', ':', ' '];
+
+/// A word such as `-token`, `-token:SECRET` or `NOMAD_TOKEN=SECRET`.
+struct TypedCredential {
+    variable: &'static str,
+    has_value: bool,
+}
+
+impl TypedCredential {
+    fn of(word: &str) -> Option<Self> {
+        let (name, value) = match word.strip_prefix('-') {
+            Some(option) => option.split_once(SEPARATORS).unwrap_or((option, "")),
+            // The operand `token:ci` is the name of a token.
+            None => word.split_once('=')?,
+        };
+        let is_typed = |known: &str| known.eq_ignore_ascii_case(name.trim_start_matches('-'));
+        let (_, variable) =
+            words::CREDENTIALS.into_iter().find(|(option, variable)| is_typed(option) || is_typed(variable))?;
+        Some(TypedCredential { variable, has_value: !value.trim_matches(SEPARATORS).is_empty() })
+    }
+}
+
+/// Drops the secret that follows the name of a credential, with any separators before it.
+fn skip_secret(remaining: &mut Remaining) {
+    while remaining.next_if(|word| word.to_string_lossy().trim_matches(SEPARATORS).is_empty()).is_some() {}
+    remaining.next_if(|word| word != "--" && TypedOption::parse(&word.to_string_lossy()).is_none());
+}
