@@ -62,7 +62,6 @@ impl TypeNames {
 
 /// What to say on stderr, and in which colours. Every command has these.
 #[derive(Args, Debug)]
-#[command(next_help_heading = "Messages")]
 pub struct MessageFlags {
     /// Choose when to use colours.
     #[arg(long, global = true, value_name = "WHEN")]

@@ -6,13 +6,12 @@ use raftscope::replay::range::{LogMoment, Range};
 use crate::cli::legacy::{self, range::FromIndexFlag};
 
 #[derive(Args, Clone, Copy, Debug, Default)]
-#[command(next_help_heading = "Range")]
 pub struct RangeFlags {
-    /// Start at this moment, which is written as for --until.
+    /// Start at this time, index or duration, written as for --until.
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true, value_parser = legacy::range::since)]
     since: Option<LogMoment>,
-    /// Stop at this moment. Give a time (15:30, "2026-11-30 15:30"), a duration before the last entry (10m), an index
-    /// (1609), or a count from the end (-3 is the third last entry).
+    /// Stop at this time (15:30), index (1609), or duration before the last entry (10m). A time can have a date
+    /// ("2026-11-30 15:30"), and -3 is the third last entry.
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
     until: Option<LogMoment>,
     /// Stop at this index, counted as in Nomad: 0 is the last entry, and -3 is three entries before it. That is one

@@ -21,7 +21,6 @@ use crate::cli::args::range::RangeFlags;
 use crate::cli::error::CommandError;
 
 #[derive(Args)]
-#[command(next_help_heading = "Rows")]
 struct RowFlags {
     /// Print only the rows that match KEY=VALUE or KEY!=VALUE; `*` is a wildcard. The keys are job, parent, namespace,
     /// node, alloc, eval, deployment, status, by, type, term and index (5, 5..9, ~10).

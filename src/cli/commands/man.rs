@@ -34,17 +34,17 @@ impl ManCommand {
             page = found.ok_or_else(|| CommandError::usage(format!("man: there is no command `{name}`{hint}")))?;
         }
         if terminal::width().is_some() {
-            return crate::cli::print_paged(&help::in_full(crate::cli::Cli::command(), self.command.as_deref()));
+            return crate::cli::print_paged(&help::in_full(&crate::cli::Cli::command(), self.command.as_deref()));
         }
         let examples = page.get_before_help().map(examples).unwrap_or_default();
         let mut roff = Vec::new();
-        clap_mangen::Man::new(page).render(&mut roff).map_err(CommandError::output)?;
+        clap_mangen::Man::new(help::in_groups(page)).render(&mut roff).map_err(CommandError::output)?;
         roff.extend_from_slice(examples.as_bytes());
         crate::cli::print(&roff)
     }
 }
 
-/// The section of the examples that `--help` begins with, which clap_mangen leaves out: each on lines of its own.
+/// The section of the examples of `--help`, which clap_mangen leaves out: each on lines of its own.
 fn examples(help: &clap::builder::StyledStr) -> String {
     let mut section = ".SH EXAMPLES\n.nf\n".to_owned();
     // Its first line is the heading.

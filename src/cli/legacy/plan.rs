@@ -24,7 +24,6 @@ use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
 #[derive(Args, Debug)]
-#[command(next_help_heading = "Plan")]
 pub struct PlanFlags {
     /// Print what `nomad job restart` would do after the last entry. No cluster is contacted.
     #[arg(long, requires = "job", conflicts_with_all = ["id", "min_running", "single"])]

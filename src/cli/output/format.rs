@@ -21,7 +21,6 @@ use crate::cli::output::pager::{self, Out};
 use crate::cli::output::terminal::{self, Reporter};
 
 #[derive(Args, Default)]
-#[command(next_help_heading = "Output")]
 struct OutputFlags {
     /// Print the answer in this format.
     #[arg(long, value_name = "FORMAT", value_parser = formats(is_general), ignore_case = true)]

@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use clap::Args;
 
 #[derive(Args, Clone, Debug, Default)]
-#[command(next_help_heading = "Evidence")]
 pub struct BackupFlag {
     /// Also replay from this backup, or from the backups in this folder, to see further back than the server's own
     /// snapshots reach. You can repeat this option.

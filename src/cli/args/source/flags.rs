@@ -18,7 +18,6 @@ use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::{self, Reporter};
 
 #[derive(Args, Clone, Debug, Default)]
-#[command(next_help_heading = "Evidence")]
 pub struct ReplayFlags {
     #[command(flatten)]
     pub backups: BackupFlag,

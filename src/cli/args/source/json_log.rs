@@ -16,7 +16,6 @@ use crate::cli::output::terminal::Reporter;
 
 /// The source reads this option from the command line, so the command has nothing to pass on.
 #[derive(Args, Debug, Default)]
-#[command(next_help_heading = "Evidence")]
 pub struct ExcerptFlag {
     /// Replay a filtered or hand-written log in JSON as if its missing entries changed nothing.
     #[arg(id = "ignore_gaps", long = "ignore-gaps")]

@@ -30,7 +30,6 @@ pub const NEEDING_CLUSTER: [&str; 4] = ["address", "region", "task-logs", "wait"
 pub const BACKUP_ADVICE: &str = "take a backup with `nomad operator snapshot save backup.snap`, and give it as PATH";
 
 #[derive(Args, Debug, Default)]
-#[command(next_help_heading = "Evidence")]
 pub struct LiveFlag {
     /// Read a running cluster in place of PATH. This sends only GET requests, and takes the address, the token and the
     /// rest from NOMAD_ADDR, NOMAD_TOKEN and the other variables of the `nomad` command.

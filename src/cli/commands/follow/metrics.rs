@@ -7,7 +7,6 @@ use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
 #[derive(Args, Debug, Default)]
-#[command(next_help_heading = "Metrics")]
 pub struct MetricsFlags {
     /// While following, serve Prometheus metrics at http://ADDR/metrics, such as 127.0.0.1:9650. `:9650` listens on
     /// every interface.
