@@ -88,9 +88,11 @@ commands! {
     History(commands::history::HistoryCommand),
     Why(commands::why::WhyCommand),
     Spec(commands::spec::SpecCommand),
+    #[command(alias = "_state")]
     State(commands::state::StateCommand),
     At(commands::at::AtCommand),
     Ui(commands::ui::UiCommand),
+    #[command(alias = "_logs")]
     Logs(commands::logs::LogsCommand),
     Timeline(commands::timeline::TimelineCommand),
     Diff(commands::diff::DiffCommand),

@@ -18,7 +18,7 @@ use super::source::{is_log_or_ledger, live};
 use crate::cli::legacy;
 
 /// These commands are newer than `raftscope PATH`, so a released command line can use their names for a log.
-const NEWER_COMMANDS: [&str; 1] = ["record"];
+const NEWER_COMMANDS: [&str; 3] = ["record", "_state", "_logs"];
 
 pub struct Arguments {
     /// The words for clap, which begin with the program's name.
@@ -113,9 +113,14 @@ impl Arguments {
 
     /// Completes the guesses that have only one meaning. With `--live`, options may come before the command, and
     /// `raftscope --live` is `raftscope doctor --live`.
-    pub fn put_in_usual_order(&mut self, program: &Command) {
+    pub fn complete_guesses(&mut self, program: &Command) {
         let is_live = self.line.has("live");
         if let Some(position) = self.command_position {
+            // Nomad's `_logs` printed a JSON array.
+            let has_format = ["format", "json", "follow"].iter().any(|option| self.line.has(option));
+            if self.words.get(position).is_some_and(|word| word == "_logs") && !has_format && !self.asks_front_page() {
+                self.words.insert(position + 1, "--json".into());
+            }
             if is_live {
                 let command = self.words.remove(position);
                 self.words.insert(1, command);
@@ -171,6 +176,8 @@ enum ValueKind {
     None,
     /// The value does not look like an option.
     Plain,
+    /// Only a number is a value, as in `--tail 5`. Nomad's `-tail` is a switch.
+    Number,
     /// The value may begin with a dash, as in `--jq -length`.
     Any,
 }
@@ -179,6 +186,9 @@ impl ValueKind {
     /// Also knows the options of other commands and other tools, so that a correction keeps their values.
     fn of(name: &str, command: Option<&Command>, program: &Command) -> Self {
         let name = words::counterpart(&words::OPTION_SYNONYMS, name).unwrap_or(name);
+        if name == "tail" {
+            return ValueKind::Number;
+        }
         let mut commands = command.into_iter().chain([program]).chain(program.get_subcommands());
         if let Some(option) = commands.find_map(|command| declared(command, name)) {
             return ValueKind::of_declared(option);
@@ -206,6 +216,7 @@ impl ValueKind {
         match self {
             ValueKind::None => false,
             ValueKind::Plain => TypedOption::parse(word).is_none(),
+            ValueKind::Number => word.parse::<u64>().is_ok(),
             ValueKind::Any => true,
         }
     }

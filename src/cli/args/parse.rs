@@ -41,7 +41,7 @@ enum ParseError {
 pub fn request(arguments: &mut Arguments, program: &Command) -> Result<Request, CommandError> {
     guess::refuse_credentials(&arguments.line, program)?;
     zone::set(arguments.zone.as_deref())?;
-    arguments.put_in_usual_order(program);
+    arguments.complete_guesses(program);
 
     let grammar = if arguments.asks_front_page() { FrontPageCli::command() } else { program.clone() };
     let error = match ParsedLine::parse(&arguments.words, grammar) {

@@ -163,6 +163,8 @@ fn no_such_option(
         hint = format!("; {advice}");
     } else if let Some(working) = subcommand.and_then(|own| with_selection(typed, own, &arguments.words)) {
         hint = format!("; run `{working}`");
+    } else if let Some(advice) = files::correct_options(&arguments.line, command) {
+        hint = format!("; {advice}");
     } else if !others.is_empty() {
         hint = format!("; it is an option of {others}");
     } else if hint.is_empty() {

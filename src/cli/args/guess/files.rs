@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use clap::Command;
+use clap::{Arg, Command};
 use raftscope::replay::range::LogMoment;
 use raftscope::support::shell::quote;
 
@@ -35,20 +35,8 @@ pub(super) fn correct_command(line: &TypedLine, program: &Command) -> Option<Com
         _ => return None,
     };
     let (typed, operands) = line.operands.split_at_checked(start + word_count)?;
-    let mut meant = TypedLine { command: Some(command.to_owned()), operands: operands.to_vec(), ..line.clone() };
-    meant.options.clear();
-    for option in &line.options {
-        meant.options.push(option.clone());
-        if !is_accepted(&words_of(&meant), program) {
-            meant.options.pop();
-        }
-    }
+    let meant = as_command(command, operands, line.options.clone(), program);
     let error = CommandError::usage(format!("there is no command `{}`", typed.join(" ")));
-    let has_lost_options = meant.options.len() < line.options.len();
-    if has_lost_options {
-        // The value of an unknown option looks like a name, and can be a secret.
-        meant.operands.retain(|operand| !can_be_name(operand));
-    }
     let advice = advice(&meant, program)?;
     if command != "restarts" {
         return Some(error.with_hint(advice));
@@ -60,6 +48,117 @@ pub(super) fn correct_command(line: &TypedLine, program: &Command) -> Option<Com
     };
     let error = error.with_hint(format!("to restart a job, use `nomad-restart {job}`"));
     Some(error.with_hint(format!("to list past restarts, {advice}")))
+}
+
+/// Returns a line for another command, with those of the options that it accepts.
+fn as_command(command: &str, operands: &[String], options: Vec<TypedOption>, program: &Command) -> TypedLine {
+    let mut line = TypedLine { command: Some(command.to_owned()), operands: operands.to_vec(), ..TypedLine::default() };
+    let option_count = options.len();
+    for option in options {
+        line.options.push(option);
+        if !is_accepted(&words_of(&line), program) {
+            line.options.pop();
+        }
+    }
+    if line.options.len() < option_count {
+        // The value of an unknown option looks like a name, and can be a secret.
+        line.operands.retain(|operand| !can_be_name(operand));
+    }
+    line
+}
+
+/// Returns the error for a word such as `stats`, which an option of some command answers.
+pub(super) fn correct_question(line: &TypedLine, program: &Command) -> Option<CommandError> {
+    let (word, operands) = line.operands.split_first()?;
+    let question = words::QUESTION_WORDS.iter().find(|question| question.word == word)?;
+    if line.command.is_some() || operands.iter().any(|operand| can_be_name(operand)) {
+        return None;
+    }
+    let mut options = vec![TypedOption::new(question.option, question.value)];
+    options.extend(line.options.iter().cloned());
+    let hint = advice(&as_command(question.command, operands, options, program), program)?;
+    Some(CommandError::usage(format!("there is no command `{word}`")).with_hint(hint))
+}
+
+/// Returns the error for a filter such as `type=purge`, whose value is an act and not a type of entries.
+pub(super) fn correct_filter(line: &TypedLine, program: &Command) -> Option<CommandError> {
+    if line.command.is_none() || line.has("message-type") {
+        return None;
+    }
+    for (position, option) in line.options.iter().enumerate() {
+        let Some(typed) = option.value.as_ref().and_then(|value| value.strip_prefix("type=")) else { continue };
+        let is_typed = |act: &&words::ActWord| act.word.eq_ignore_ascii_case(typed.trim_end_matches('s'));
+        let Some(act) = words::ACT_WORDS.iter().find(is_typed) else { continue };
+        if option.name != "filter" {
+            continue;
+        }
+        let mut options = vec![TypedOption::new("filter", Some(act.filter))];
+        if let Some(jq) = act.jq {
+            options.extend([TypedOption::new("json", None), TypedOption::new("jq", Some(jq))]);
+        }
+        let mut other_options = line.options.clone();
+        other_options.remove(position);
+        options.extend(other_options);
+        let meant = advice(&as_command("logs", &line.operands, options, program), program)?;
+        let error = CommandError::usage(format!("--filter type={typed}: there is no type `{typed}`"));
+        return Some(error.with_hint(format!("for the entry of each {}, {meant}", act.word)));
+    }
+    None
+}
+
+/// Returns the advice for options of other tools that the typed command has under another name, such as `-n prod`,
+/// `--tail 5`, `--junit` and `-o report.xml`.
+pub fn correct_options(line: &TypedLine, program: &Command) -> Option<String> {
+    let command = program.find_subcommand(line.command.as_ref()?)?;
+    let mut meant = TypedLine { options: Vec::new(), ..line.clone() };
+    let mut purpose = String::new();
+    let mut output_file = None;
+    for option in &line.options {
+        let name = option.name.as_str();
+        let value = option.value.as_deref();
+        if declared(command, name).or(declared(program, name)).is_some() {
+            meant.options.push(option.clone());
+        } else if let ("tail" | "n", Some(Ok(count @ 1..))) = (name, value.map(str::parse::<u64>)) {
+            purpose =
+                if count == 1 { "for the last entry, ".into() } else { format!("for the last {count} entries, ") };
+            meant.options.push(TypedOption::new("since", Some(&format!("-{count}"))));
+        } else if let Some(synonym) = words::counterpart(&words::OPTION_SYNONYMS, name) {
+            meant.options.push(TypedOption::new(synonym, value));
+        } else if value.is_none() && has_format(command, name) {
+            meant.options.push(TypedOption::new("format", Some(name)));
+        } else if let ("o" | "output", Some(value)) = (name, value) {
+            if has_format(command, value) {
+                meant.options.push(TypedOption::new("format", Some(value)));
+            } else {
+                output_file = Some(value);
+            }
+        } else {
+            return None;
+        }
+    }
+    let mut redirection = String::new();
+    if let Some(file) = output_file {
+        if !meant.has("format")
+            && !meant.has("json")
+            && let Some(format) = format_of_file(file, command)
+        {
+            meant.options.push(TypedOption::new("format", Some(format)));
+        }
+        redirection = format!(" > {}", quote(file));
+    }
+    Some(format!("{purpose}run `{}{redirection}`", command_line(&meant, program)?))
+}
+
+fn has_format(command: &Command, format: &str) -> bool {
+    let formats = declared(command, "format").map(Arg::get_possible_values).unwrap_or_default();
+    formats.iter().any(|offered| offered.matches(format, false))
+}
+
+/// Returns the format that the extension of a file stands for, if the command has it.
+fn format_of_file<'f>(file: &'f str, command: &Command) -> Option<&'f str> {
+    let (_, extension) = file.rsplit_once('.')?;
+    let format = words::counterpart(&words::FORMAT_EXTENSIONS, extension).unwrap_or(extension);
+    has_format(command, format).then_some(format)
 }
 
 /// Returns the advice for an option such as `--index 1609`, which the typed command lacks.
@@ -198,6 +297,11 @@ fn words_of(line: &TypedLine) -> Vec<String> {
 
 /// Returns a clause such as ``run `raftscope state --until 1609 raft` ``, or `None` if raftscope would refuse the line.
 fn advice(line: &TypedLine, program: &Command) -> Option<String> {
+    Some(format!("run `{}`", command_line(line, program)?))
+}
+
+/// Returns the line as a shell reads it, or `None` if raftscope would refuse it.
+fn command_line(line: &TypedLine, program: &Command) -> Option<String> {
     let mut words = words_of(line);
     // An address is never repeated, because it can have a password.
     if words.iter().any(|word| is_url(word)) || line.has("address") || !is_accepted(&words, program) {
@@ -206,7 +310,7 @@ fn advice(line: &TypedLine, program: &Command) -> Option<String> {
     if lacks_evidence(line) {
         words.push("PATH".to_owned());
     }
-    Some(format!("run `{}`", words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ")))
+    Some(words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" "))
 }
 
 /// Quotes a word for a shell, but leaves a plain `KEY=VALUE` as people type it.

@@ -53,6 +53,9 @@ pub fn explain_failure(error: CommandError, arguments: &Arguments, program: &Com
     if let Some(refusal) = refuse_address(&error, arguments, program) {
         return refusal;
     }
+    if let Some(refusal) = files::correct_filter(line, program) {
+        return refusal;
+    }
     let Some(mistake) = error.mistake.clone() else { return error };
     if let Some(corrected) = files::correct_operand(&error, &mistake, line, program) {
         return corrected;
@@ -73,7 +76,7 @@ fn correct_usage(line: &TypedLine, program: &Command) -> Option<CommandError> {
         return Some(error);
     }
     if !is_about_cluster(line) {
-        return None;
+        return files::correct_question(line, program).or_else(|| files::correct_filter(line, program));
     }
     if line.command.is_none()
         && let Some(action) = words::NomadAction::of(&line.operands)

@@ -92,6 +92,39 @@ pub const OPERATOR_COMMANDS: [(&str, &str); 5] = [
     ("snapshot inspect", "info"),
 ];
 
+/// A word that people type as a command, and the command and the option that answer it from a log.
+pub struct QuestionWord {
+    pub word: &'static str,
+    pub command: &'static str,
+    pub option: &'static str,
+    pub value: Option<&'static str>,
+}
+
+pub const QUESTION_WORDS: [QuestionWord; 3] = [
+    QuestionWord { word: "elections", command: "logs", option: "filter", value: Some(ELECTION_FILTER) },
+    QuestionWord { word: "stats", command: "info", option: "types", value: None },
+    QuestionWord { word: "jobs", command: "state", option: "tables", value: Some("jobs") },
+];
+
+/// A word of `history` that people take for a type of entries, and how `logs` selects those entries.
+pub struct ActWord {
+    pub word: &'static str,
+    pub filter: &'static str,
+    /// This is needed if only some entries of the type are meant.
+    pub jq: Option<&'static str>,
+}
+
+pub const ACT_WORDS: [ActWord; 2] = [
+    ActWord { word: "election", filter: ELECTION_FILTER, jq: None },
+    ActWord { word: "purge", filter: "type=JobDeregister", jq: Some(".[] | select(.Body.Purge)") },
+];
+
+/// Each new leader first writes an empty entry.
+const ELECTION_FILTER: &str = "type=LogNoop";
+
+/// The extensions of files that are not the name of their format.
+pub const FORMAT_EXTENSIONS: [(&str, &str); 2] = [("xml", "junit"), ("jsonl", "ndjson")];
+
 /// Returns true for an option that raftscope lacks, and that people type with a value.
 pub fn takes_value(name: &str) -> bool {
     let is_tls_value = counterpart(&TLS_SETTINGS, name).is_some() && name != "tls-skip-verify";
