@@ -104,8 +104,6 @@ fn run(mut parsed: ParsedLine, arguments: &Arguments, program: &clap::Command) -
 
 /// Writes what the pager still holds, and returns the exit code of a command that has run.
 fn finish(reporter: &Reporter, result: Result<Exit, CommandError>) -> Exit {
-    let is_answer = |exit| matches!(exit, Exit::Success | Exit::Findings);
-    let result = result.map(|exit| if reporter.is_unsure() && is_answer(exit) { Exit::Incomplete } else { exit });
     let exit =
         report_end(reporter, result.and_then(|exit| pager::finish().map_err(CommandError::output).map(|()| exit)));
     if let Some(note) = json_out::note() {

@@ -3,3 +3,5 @@
 pub mod auditor;
 pub mod diagnosis;
 pub mod feed;
+pub mod input;
+pub mod replaying;

@@ -76,7 +76,7 @@ use submissions::SubmissionTrail;
 use whatif::Altered;
 
 #[doc(hidden)]
-pub use infer::trial::TrialOutcome;
+pub use infer::trial::TrialReader;
 #[doc(hidden)]
 pub use states::OlderState;
 #[doc(hidden)]
@@ -142,8 +142,8 @@ pub struct ReplayPlan {
 #[derive(Default)]
 pub struct StartOptions<'o> {
     pub lookback: Lookback,
-    /// True if the caller will call [`Replay::try_rules`] before it runs the replay. The inference can then wait for that
-    /// call. For [`Purpose::State`], it can also settle on any version that gives the right state.
+    /// True if the caller will call [`Replay::settle_rules`] before it runs the replay. The inference can then wait for
+    /// that call. For [`Purpose::State`], it can also settle on any version that gives the right state.
     pub infers_lazily: bool,
     /// This gets every entry of the log before the replay starts, in the same pass as the inference.
     pub preview: Option<EntryPreview<'o>>,
@@ -204,13 +204,6 @@ impl ReplaySource {
     pub fn replay_whole_log(self, plan: &ReplayPlan, notes: impl Notes) -> Result<Option<Replay>, Error> {
         self.start(plan, StartOptions { lookback: Lookback::Entries, ..StartOptions::default() }, notes)
     }
-
-    /// Brings a replay to its base, for a caller that also reads its [`Replay::reconstruction`]. The range can begin and
-    /// end before the base.
-    #[doc(hidden)]
-    pub fn replay_counts(self, plan: &ReplayPlan, notes: impl Notes) -> Result<Option<Replay>, Error> {
-        self.start(plan, StartOptions { lookback: Lookback::Counts, ..StartOptions::default() }, notes)
-    }
 }
 
 /// A state machine with its position in the evidence. It starts at its *base*, which is a snapshot or an empty state.
@@ -220,8 +213,11 @@ pub struct Replay {
     pub proven: Index,
     /// A phrase for each alteration of the log, as in [`ReplaySource::altered`].
     pub altered: Vec<String>,
+    /// True if a run that ends at damage is to say that `--salvage` can help.
+    #[doc(hidden)]
+    pub suggests_salvage: bool,
     pub chosen: Chosen,
-    /// This is set until [`Replay::try_rules`] has finished a lazy inference.
+    /// This is set until [`Replay::settle_rules`] has finished a lazy inference.
     trial: Option<Box<Trial>>,
     /// True if the subscribers of the next run know its first state from the trial.
     continues_trial: bool,

@@ -1,5 +1,8 @@
 //! Remarks for the person at the terminal. Library code collects them; only the command line prints them.
 
+use super::{Replayed, Subscriber};
+use crate::types::Index;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
     /// The remark is only informative, and `--quiet` drops it.
@@ -53,6 +56,28 @@ pub trait Notes {
     fn note_on_job_status(&mut self, text: String) {
         self.add(Level::Note, text);
     }
+
+    /// Adds a warning that must be shown even if the user wants silence and the command succeeds.
+    #[doc(hidden)]
+    fn warn_despite_quiet(&mut self, text: String) {
+        self.add(Level::Warning, text);
+    }
+
+    /// Adds a remark for somebody who has asked to see each step. By default, it is dropped.
+    #[doc(hidden)]
+    fn add_detail(&mut self, _text: String) {}
+
+    /// Returns a subscriber that shows how far a replay of these entries has come, until it is dropped.
+    #[doc(hidden)]
+    fn replay_progress(&self, _first: Index, _last: Index) -> Box<dyn Subscriber> {
+        Box::new(NoProgress)
+    }
+}
+
+struct NoProgress;
+
+impl Subscriber for NoProgress {
+    fn entry(&mut self, _: Replayed<'_>) {}
 }
 
 /// Discards all remarks.
@@ -79,5 +104,17 @@ impl<N: Notes> Notes for &mut N {
 
     fn note_on_job_status(&mut self, text: String) {
         (**self).note_on_job_status(text);
+    }
+
+    fn warn_despite_quiet(&mut self, text: String) {
+        (**self).warn_despite_quiet(text);
+    }
+
+    fn add_detail(&mut self, text: String) {
+        (**self).add_detail(text);
+    }
+
+    fn replay_progress(&self, first: Index, last: Index) -> Box<dyn Subscriber> {
+        (**self).replay_progress(first, last)
     }
 }

@@ -84,6 +84,7 @@ impl ReplaySource {
             evidence: Arc::new(evidence),
             proven,
             altered,
+            suggests_salvage: true,
             chosen,
             trial: trial.map(Box::new),
             continues_trial: false,

@@ -7,10 +7,10 @@ use raftscope::ledger::owner::{self, LogOwner, OwnerName};
 use raftscope::ledger::record::{self, FindingDelivery};
 use raftscope::ledger::{Ledger, LedgerError, parquet};
 use raftscope::query::filter::Filter;
-use raftscope::replay::Purpose;
 use raftscope::replay::range::Range;
 use raftscope::rows::LogBodies;
 use raftscope::run::auditor::{AuditRequest, Auditor};
+use raftscope::run::replaying;
 use raftscope::types::Index;
 
 use crate::cli::args::flags::TypeNames;
@@ -18,9 +18,10 @@ use crate::cli::args::invocation::Invocation;
 use crate::cli::args::paths::PathArg;
 use crate::cli::args::range::RangeFlags;
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::ledger::judge;
+use crate::cli::args::source::verdict;
+use crate::cli::args::source::{EvidenceSource, ReplayRequest};
 use crate::cli::error::CommandError;
 use crate::cli::legacy::export::{ExportFormat, ExportFormatFlag, write_csv, write_ndjson};
 use crate::cli::output::exit::Exit;
@@ -92,9 +93,13 @@ impl ExportCommand {
             let owner = owner(info.cluster_id.and_then(|id| id.parse().ok()));
             let last = info.last_index.unwrap_or_default();
             file.export(|ledger| self.write(ledger, format, owner, last, reporter))??;
-            return Ok(judge(&all, &self.replay, reporter));
+            return Ok(source.exit(judge(&all, reporter)));
         }
-        let replay = source.replay(&Selection::within(self.range.get(), &self.types.0), Purpose::History, reporter)?;
+        let replay = source.start_replay(
+            &Selection::within(self.range.get(), &self.types.0),
+            ReplayRequest::HISTORY,
+            reporter,
+        )?;
         let Some(mut replay) = replay else {
             return Err(CommandError::out_of_evidence(format!("{}: there is nothing to export", path.display())));
         };
@@ -107,10 +112,10 @@ impl ExportCommand {
         let request =
             AuditRequest { delivery: FindingDelivery::Returned, ..AuditRequest::new(&everything, &self.types.0) };
         let mut auditor = Auditor::start(request, &replay, &bodies, Some(Ledger::temporary()?))?;
-        reporter.run(&mut replay, &mut auditor.subscribers(&mut []))?;
+        replaying::run(&mut replay, &mut auditor.subscribers(&mut []), reporter)?;
         let ledger = auditor.into_ledger(replay.state())?;
         self.write(&ledger, format, owner(owner::cluster_id(replay.state())), replay.reached.index, reporter)?;
-        Ok(self.replay.judge(replay, reporter))
+        Ok(source.exit(verdict::of_replay(replay, reporter)))
     }
 
     /// Only Parquet needs an `owner`.

@@ -18,8 +18,9 @@ use raftscope::query::questions::find::{Finder, FoundValue};
 use raftscope::render::{Cell, Field};
 use raftscope::replay::base::Base;
 use raftscope::replay::clock::EntryRef;
-use raftscope::replay::{Purpose, Rebased, Replay, Replayed, Subscriber};
+use raftscope::replay::{Rebased, Replay, Replayed, Subscriber};
 use raftscope::rows::LogBodies;
+use raftscope::run::replaying;
 use raftscope::support::jq::Program;
 use raftscope::types::{Index, Term, suggest};
 use serde::Serialize;
@@ -28,10 +29,11 @@ use crate::cli::args::invocation::Invocation;
 use crate::cli::args::operands;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::SourceRequest;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::json_log::{self, ExcerptFlag};
+use crate::cli::args::source::json_log::ExcerptFlag;
 use crate::cli::args::source::partial;
+use crate::cli::args::source::verdict::{self, Verdict};
+use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest};
 use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -101,12 +103,18 @@ impl FindCommand {
         let ([code], rest) = operands::split_off("find", &self.operands, ["EXPR"])?;
         let request = SourceRequest::new(invocation, &self.replay, rest, OperandForm::Job);
         let source = request.resolve(&mut self.selection, reporter)?;
+        let verdict = self.answer(&code, &source, reporter)?;
+        Ok(source.exit(verdict))
+    }
+
+    /// Prints the answer, and returns its verdict.
+    fn answer(&self, code: &str, source: &EvidenceSource, reporter: &Reporter) -> Result<Verdict, CommandError> {
         let program =
-            Program::compile(&code, terminal::plain).map_err(|error| CommandError::usage(format!("find: {error}")))?;
+            Program::compile(code, terminal::plain).map_err(|error| CommandError::usage(format!("find: {error}")))?;
         let out = self.output.rows(FIELDS);
-        let Some(mut replay) = source.replay(&self.selection, Purpose::History, reporter)? else {
+        let Some(mut replay) = source.start_replay(&self.selection, ReplayRequest::HISTORY, reporter)? else {
             out.write_all([])?;
-            return Ok(source.exit_without_entries(Exit::Findings, reporter));
+            return Ok(source.verdict_without_entries(Verdict::Findings, reporter));
         };
         let named: Vec<_> = TableName::ALL.iter().copied().filter(|table| program.mentions(table.name())).collect();
         partial::require_tables(replay.state(), &named, "find")?;
@@ -140,7 +148,7 @@ impl FindCommand {
             gap_ends: Vec::new(),
             failed: None,
         };
-        reporter.run(&mut replay, &mut [&mut search])?;
+        replaying::run(&mut replay, &mut [&mut search], reporter)?;
         match search.failed {
             Some(CommandError { cause: Error::Jq(text), .. }) => {
                 let at = replay.reached.index;
@@ -153,13 +161,12 @@ impl FindCommand {
             reporter.warn(warning);
         }
         if !search.hits.is_empty() {
-            json_log::note_unused(&replay, reporter);
-            return Ok(Exit::Success);
+            replaying::note_unused_entries(&replay, reporter);
+            return Ok(Verdict::Clean);
         }
-        Ok(match self.replay.judge_tables(replay, has_tables, reporter) {
-            Exit::Success => Exit::Findings,
-            unsure => unsure,
-        })
+        // Finding nothing is a failure, but only evidence that is sure enough can show it.
+        let of_evidence = verdict::with_checked_tables(replay, has_tables, reporter);
+        Ok(if source.passes(of_evidence) { Verdict::Findings } else { of_evidence })
     }
 
     /// Returns a warning if the range has entries before the first match that could not be searched, because they are

@@ -17,7 +17,8 @@ use raftscope::render::{Cell, Field, Tone};
 use raftscope::replay::base::Base;
 use raftscope::replay::clock::{EntryRef, EntryTime};
 use raftscope::replay::reconstruct::{CountedEntry, Reconstruction};
-use raftscope::replay::{Purpose, Rebased, Replayed, Subscriber};
+use raftscope::replay::{Rebased, Replayed, Subscriber};
+use raftscope::run::replaying;
 use raftscope::types::{Index, JobKey, Term};
 use serde::Serialize;
 
@@ -25,10 +26,11 @@ use crate::cli::args::invocation::Invocation;
 use crate::cli::args::job_operand::JobOperands;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::SourceRequest;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::json_log::ExcerptFlag;
 use crate::cli::args::source::ledger;
+use crate::cli::args::source::verdict::{self, Verdict};
+use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest};
 use crate::cli::error::CommandError;
 use crate::cli::legacy::db::LedgerFlag;
 use crate::cli::output::exit::Exit;
@@ -133,17 +135,18 @@ impl TimelineCommand {
     pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         let request = SourceRequest::new(invocation, &self.replay, &self.operands.operands, OperandForm::Job);
         let source = request.resolve(&mut self.selection, reporter)?;
+        let verdict = self.answer(&source, reporter)?;
+        Ok(source.exit(verdict))
+    }
+
+    /// Prints the answer, and returns its verdict.
+    fn answer(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Verdict, CommandError> {
         if let Some(ledger) = source.ledger() {
             return self.run_on_ledger(ledger, reporter);
         }
-        let replay = if self.db.is_given() {
-            self.db.open(&source, &self.selection, Purpose::History, reporter)?
-        } else {
-            source.replay_counts(&self.selection, reporter)?
-        };
-        let Some(mut replay) = replay else {
+        let Some(mut replay) = self.db.open(source, &self.selection, ReplayRequest::COUNTS, reporter)? else {
             self.print(&[])?;
-            return Ok(source.exit_without_entries(Exit::Success, reporter));
+            return Ok(source.verdict_without_entries(Verdict::Clean, reporter));
         };
         let evidence = replay.evidence.clone();
         let reconstruction = replay.reconstruction();
@@ -159,7 +162,7 @@ impl TimelineCommand {
             lacks_state: matches!(replay.base, Base::Nothing(_)),
             counted_parents: reconstruction.ranges.iter().flat_map(|range| range.opening.keys()).collect(),
         };
-        reporter.run(&mut replay, &mut [&mut found])?;
+        replaying::run(&mut replay, &mut [&mut found], reporter)?;
         found.add_reconstructed_up_to(replay.range.1);
         if let Some(clause) = ReconstructedRanges::in_replay(&replay).clause() {
             reporter.note(clause);
@@ -168,7 +171,7 @@ impl TimelineCommand {
             return self.print_without_state(&found.rows, no_state.into(), reporter);
         }
         self.print(&found.rows)?;
-        Ok(self.replay.judge(replay, reporter))
+        Ok(verdict::of_replay(replay, reporter))
     }
 
     /// Prints the rows of a range that ends before the oldest state. It fails if none of them was reconstructed.
@@ -177,19 +180,19 @@ impl TimelineCommand {
         rows: &[ListedRow],
         no_state: CommandError,
         reporter: &Reporter,
-    ) -> Result<Exit, CommandError> {
+    ) -> Result<Verdict, CommandError> {
         if rows.is_empty() {
             return Err(no_state);
         }
         self.print(rows)?;
         reporter.warn(no_state.to_string());
-        Ok(if self.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete })
+        Ok(Verdict::Inconclusive)
     }
 
-    fn run_on_ledger(&self, file: &LedgerFile, reporter: &Reporter) -> Result<Exit, CommandError> {
+    fn run_on_ledger(&self, file: &LedgerFile, reporter: &Reporter) -> Result<Verdict, CommandError> {
         let Some(counts) = ledger::asked_counts(file, &self.selection, &self.replay, reporter)? else {
             self.print(&[])?;
-            return Ok(Exit::Success);
+            return Ok(Verdict::Clean);
         };
         let rows = counts.timeline(&self.selection.filter, self.selection.max_rows())?;
         let mut damage = counts.damage()?;
@@ -214,7 +217,7 @@ impl TimelineCommand {
             return self.print_without_state(&rows, no_state.into(), reporter);
         }
         self.print(&rows)?;
-        let exit = if damage.is_empty() || self.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete };
+        let verdict = verdict::clean_if(damage.is_empty());
         if let Some(last) = damage.iter().map(|finding| finding.at.index).max() {
             let unreadable = file.unreadable_up_to(last)?;
             for reason in unreadable.reasons() {
@@ -229,7 +232,7 @@ impl TimelineCommand {
         if damage.len() > MAX_WARNINGS {
             reporter.warn("more entries are missing or unreadable; `raftscope audit --all` lists them");
         }
-        Ok(exit)
+        Ok(verdict)
     }
 
     fn print(&self, rows: &[ListedRow]) -> Result<(), CommandError> {

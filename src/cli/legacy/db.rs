@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use raftscope::replay::{Purpose, Replay};
+use raftscope::replay::Replay;
 use raftscope::run::auditor::{AuditRequest, AuditSource, audit};
 
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::EvidenceSource;
+use crate::cli::args::source::{EvidenceSource, ReplayRequest};
 use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
@@ -19,21 +19,20 @@ pub struct LedgerFlag {
 }
 
 impl LedgerFlag {
-    pub fn is_given(&self) -> bool {
-        self.db.is_some()
-    }
-
-    /// Like [`EvidenceSource::replay`], but first extends the ledger to the end of the range.
+    /// Does what [`EvidenceSource::start_replay`] does. With `--db`, it ignores the request, and first extends the ledger
+    /// to the end of the range.
     pub fn open(
         &self,
         source: &EvidenceSource,
         selection: &Selection,
-        purpose: Purpose,
+        request: ReplayRequest,
         reporter: &Reporter,
     ) -> Result<Option<Replay>, CommandError> {
-        let Some(db) = self.db.as_deref() else { return source.replay(selection, purpose, reporter) };
+        let Some(db) = self.db.as_deref() else { return source.start_replay(selection, request, reporter) };
         // A ledger needs the whole history, even if a later snapshot would do for the answer.
-        let Some(mut replay) = source.replay(selection, Purpose::History, reporter)? else { return Ok(None) };
+        let Some(mut replay) = source.start_replay(selection, ReplayRequest::HISTORY, reporter)? else {
+            return Ok(None);
+        };
         if !replay.altered.is_empty() {
             return Err(CommandError::usage("an altered history cannot be saved; leave --db out"));
         }

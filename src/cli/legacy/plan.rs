@@ -10,16 +10,15 @@ use raftscope::query::restarts::plan::{
 };
 use raftscope::query::restarts::threshold::Amount;
 use raftscope::render::{Cell, Field, Format, RowWriter, Tone};
-use raftscope::replay::Purpose;
+use raftscope::run::replaying;
 use raftscope::types::JobKey;
 use serde::Serialize;
 use serde_json::json;
 
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::EvidenceSource;
-use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::verdict::{self, Verdict};
+use crate::cli::args::source::{EvidenceSource, ReplayRequest};
 use crate::cli::error::CommandError;
-use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
@@ -67,14 +66,13 @@ impl PlanFlags {
         &self,
         source: &EvidenceSource,
         selection: &Selection,
-        flags: &ReplayFlags,
         output: &Output,
         reporter: &Reporter,
-    ) -> Result<Exit, CommandError> {
-        let replay = source.replay(selection, Purpose::State, reporter)?;
+    ) -> Result<Verdict, CommandError> {
+        let replay = source.start_replay(selection, ReplayRequest::STATE, reporter)?;
         let mut replay = replay.ok_or_else(|| CommandError::out_of_evidence("there is no state to plan on"))?;
         let mut collector = Collector::default();
-        reporter.run(&mut replay, &mut [&mut collector])?;
+        replaying::run(&mut replay, &mut [&mut collector], reporter)?;
         let request = RestartRequest {
             job: self.key(replay.state())?,
             group: self.group.clone(),
@@ -98,7 +96,7 @@ impl PlanFlags {
         } else {
             print(&plan, output, reporter)?;
         }
-        Ok(flags.judge(replay, reporter))
+        Ok(verdict::of_replay(replay, reporter))
     }
 
     fn end(&self) -> PlannedEnd {

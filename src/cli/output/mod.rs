@@ -6,6 +6,5 @@ pub mod format;
 pub mod json_out;
 pub mod pager;
 pub mod progress;
-mod replaying;
 pub mod streams;
 pub mod terminal;

@@ -1,11 +1,12 @@
 //! What the terminal can show, and what is said on stderr.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::env;
 use std::io::{self, IsTerminal};
 use std::rc::Rc;
 
 use raftscope::render::text::{hanging, visible};
+use raftscope::replay::Subscriber;
 use raftscope::replay::notes::{Level, Notes};
 use raftscope::types::Index;
 
@@ -62,7 +63,6 @@ pub struct Reporter {
     /// With `--quiet`, warnings wait here until it is known whether the command succeeds.
     held: Option<Rc<RefCell<Vec<String>>>>,
     attempts: Rc<RefCell<Attempts>>,
-    is_unsure: Rc<Cell<bool>>,
 }
 
 /// Keeps a command that runs again from repeating its messages.
@@ -89,7 +89,6 @@ impl Reporter {
             progress,
             held: flags.quiet.then(Rc::default),
             attempts: Rc::default(),
-            is_unsure: Rc::default(),
         }
     }
 
@@ -104,7 +103,6 @@ impl Reporter {
             progress: ProgressWhen::Never,
             held: None,
             attempts: Rc::default(),
-            is_unsure: Rc::default(),
         }
     }
 
@@ -131,15 +129,6 @@ impl Reporter {
     /// For a run that writes a ledger. Its answer does not say what happened to that file, so even a quiet run warns.
     pub fn for_ledger(&self) -> Self {
         if self.is_quiet() { self.immediate() } else { self.clone() }
-    }
-
-    /// Whatever the command finds, it exits with 3.
-    pub fn make_unsure(&self) {
-        self.is_unsure.set(true);
-    }
-
-    pub fn is_unsure(&self) -> bool {
-        self.is_unsure.get()
     }
 
     /// The command runs again.
@@ -257,6 +246,18 @@ impl Notes for &Reporter {
         if self.shows_job_status || self.verbose {
             self.say(Level::Note, &text);
         }
+    }
+
+    fn warn_despite_quiet(&mut self, text: String) {
+        self.warn_always(&text);
+    }
+
+    fn add_detail(&mut self, text: String) {
+        self.detail(&text);
+    }
+
+    fn replay_progress(&self, first: Index, last: Index) -> Box<dyn Subscriber> {
+        Box::new(self.progress("replaying", first, last))
     }
 }
 

@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 use std::cmp::Reverse;
 
-use super::{HtmlOptions, ReplayDriver, ReportRequest, entries};
+use super::{HtmlOptions, ReportRequest, entries};
 use crate::audit::answer::AuditAnswer;
 use crate::audit::report::AuditReport;
 use crate::audit::words;
@@ -16,9 +16,11 @@ use crate::entry::redact::Redactor;
 use crate::error::Error;
 use crate::query::filter::{EntryType, Facts, Filter, JobFact};
 use crate::replay::Replay;
+use crate::replay::notes::Notes;
 use crate::report::postmortem::PostMortem;
 use crate::report::track::Tracks;
 use crate::report::{Chart, LogView, ReportPage};
+use crate::run::replaying;
 use crate::types::{Index, JobKey, Term};
 
 /// Selects parents without faults that get a chart even if the filter leaves them out.
@@ -61,7 +63,7 @@ impl ReportRequest<'_> {
         mortem: &PostMortem,
         replay: &mut Replay,
         options: HtmlOptions<'_>,
-        driver: impl ReplayDriver,
+        notes: impl Notes + Copy,
     ) -> Result<ReportPage, Error> {
         let AuditAnswer { mut report, scope, .. } = audit;
         let mut tracks = Tracks::new(self.types.clone())
@@ -70,8 +72,8 @@ impl ReportRequest<'_> {
             .thinned_for(&report);
         let redactor = if options.shows_secrets { Redactor::showing() } else { Redactor::hiding() };
         let linked = entries::linked(&report, mortem, replay.base.index());
-        let entries = entries::explain(linked, replay, &mut tracks, self.types, redactor, driver)?;
-        driver.replay_to(replay, replay.range.1, &mut [&mut tracks])?;
+        let entries = entries::explain(linked, replay, &mut tracks, self.types, redactor, notes)?;
+        replaying::run_to(replay, replay.range.1, &mut [&mut tracks], notes)?;
         tracks.add_last_ranges();
         let left_out: Vec<String> = tracks.finish_thinning().into_iter().collect();
         options.charts.check_names(&tracks)?;

@@ -2,17 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use super::ReplayDriver;
 use crate::audit::report::AuditReport;
 use crate::entry::message_type::MessageTypes;
 use crate::entry::redact::{CredentialVariables, Redactor};
 use crate::error::Error;
 use crate::query::history::why::{EntryProbe, Explanation};
 use crate::replay::Replay;
+use crate::replay::notes::Notes;
 use crate::report::ExplainedEntry;
 use crate::report::postmortem::PostMortem;
 use crate::report::track::Tracks;
 use crate::rows::LogBodies;
+use crate::run::replaying;
 use crate::types::Index;
 use crate::types::text::cut;
 
@@ -50,7 +51,7 @@ pub(super) fn explain(
     tracks: &mut Tracks,
     types: &MessageTypes,
     mut redactor: Redactor,
-    driver: impl ReplayDriver,
+    notes: impl Notes + Copy,
 ) -> Result<Vec<ExplainedEntry>, Error> {
     let evidence = replay.evidence.clone();
     let bodies = LogBodies::of(&evidence);
@@ -61,7 +62,7 @@ pub(super) fn explain(
     replay.rewind()?;
     for index in indexes {
         let mut probe = EntryProbe::new(index, &bodies).knowing(variables);
-        driver.replay_to(replay, index, &mut [&mut probe, tracks])?;
+        replaying::run_to(replay, index, &mut [&mut probe, tracks], notes)?;
         variables = probe.take_variables();
         // An entry that is lost or cannot be decoded has a finding that says so.
         let Some(entry) = &probe.entry else { continue };

@@ -28,8 +28,9 @@ use crate::query::filter::Filter;
 use crate::query::history::Wanted;
 use crate::replay::Replay;
 use crate::replay::clock::EntryTime;
+use crate::replay::notes::Notes;
 use crate::rows::LogBodies;
-use crate::run::auditor::{AuditAnswer, AuditRequest, ReplayDriver};
+use crate::run::auditor::{AuditAnswer, AuditRequest};
 use crate::run::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, diagnose};
 use crate::types::Index;
 pub use charts::ChartChoice;
@@ -100,18 +101,18 @@ enum EvidenceDetails<'e> {
 }
 
 impl ReportRequest<'_> {
-    pub fn assemble(&self, evidence: ReportEvidence<'_>, driver: impl ReplayDriver) -> Result<AssembledReport, Error> {
+    pub fn assemble(&self, evidence: ReportEvidence<'_>, notes: impl Notes + Copy) -> Result<AssembledReport, Error> {
         let (mortem, details) = match evidence {
             ReportEvidence::Nothing => {
                 let diagnosis = DoctorReport::new(Vec::new(), &[], Mark::default(), false, self.path);
                 (PostMortem::of_acts(diagnosis, 0, &[], None), EvidenceDetails::Nothing)
             }
-            ReportEvidence::Replay(replay) => self.examine_replay(replay, driver)?,
-            ReportEvidence::Ledger(ledger, span) => self.examine_ledger(ledger, span, driver)?,
+            ReportEvidence::Replay(replay) => self.examine_replay(replay, notes)?,
+            ReportEvidence::Ledger(ledger, span) => self.examine_ledger(ledger, span, notes)?,
         };
         let reach = details.reach(&mortem);
         let text = match self.html {
-            Some(options) => self.as_html(&mortem, details, options, driver)?,
+            Some(options) => self.as_html(&mortem, details, options, notes)?,
             None => self.as_markdown(&mortem, details)?,
         };
         Ok(AssembledReport { text, reach })
@@ -124,7 +125,7 @@ impl ReportRequest<'_> {
     fn examine_replay<'e>(
         &self,
         replay: &'e mut Replay,
-        driver: impl ReplayDriver,
+        notes: impl Notes + Copy,
     ) -> Result<(PostMortem, EvidenceDetails<'e>), Error> {
         if self.html.is_some() {
             replay.prepare_rewind();
@@ -135,7 +136,7 @@ impl ReportRequest<'_> {
         let mut request = AuditRequest::new(self.filter, self.types);
         request.options.prove = self.html.is_some_and(|options| options.prove);
         let source = DiagnosisSource::Log { replay, request, companion: Some(&mut act_reader) };
-        let mut diagnosis = diagnose(source, &self.question(), driver)?;
+        let mut diagnosis = diagnose(source, &self.question(), notes)?;
         let mut audit = diagnosis.audit.take().ok_or_else(|| Error::Internal("the log was not audited".into()))?;
         let period = AskedPeriod {
             first: evidence.log.bounds().map(|(first, _)| replay.since().unwrap_or_default().max(first)),
@@ -151,11 +152,11 @@ impl ReportRequest<'_> {
         &self,
         ledger: &'e LedgerFile,
         span: &'e LedgerSpan,
-        driver: impl ReplayDriver,
+        notes: impl Notes + Copy,
     ) -> Result<(PostMortem, EvidenceDetails<'e>), Error> {
         let review = PeriodReview::of_ledger(ledger, span, self.filter)?;
         let source = DiagnosisSource::Ledger { ledger, span, has_ended_too: true };
-        let mut diagnosis = diagnose(source, &self.question(), driver)?;
+        let mut diagnosis = diagnose(source, &self.question(), notes)?;
         let mut doubts = ledger.excerpt().map(crate::cluster::words::json_log::assumptions).unwrap_or_default();
         doubts.append(&mut diagnosis.doubts);
         let wanted = Wanted::default();
@@ -217,14 +218,14 @@ impl ReportRequest<'_> {
         mortem: &PostMortem,
         details: EvidenceDetails<'_>,
         options: HtmlOptions<'_>,
-        driver: impl ReplayDriver,
+        notes: impl Notes + Copy,
     ) -> Result<String, Error> {
         Ok(match details {
             EvidenceDetails::Nothing => {
                 html::page(&ReportPage::new(AuditAnswer::of_nothing(self.path)?.report, LogView::default()))
             }
             EvidenceDetails::Replay { replay, audit } => {
-                let page = self.page_with_charts(*audit, mortem, replay, options, driver)?;
+                let page = self.page_with_charts(*audit, mortem, replay, options, notes)?;
                 shrink_to_fit(|divisor| html::post_mortem(&page, mortem, divisor))
             }
             EvidenceDetails::Ledger { span, doubts, .. } => {

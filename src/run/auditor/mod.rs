@@ -10,7 +10,6 @@
 
 #[doc(hidden)]
 pub mod continuous;
-mod driver;
 mod following;
 mod older;
 mod request;
@@ -21,7 +20,6 @@ use std::path::Path;
 
 #[doc(hidden)]
 pub use self::{
-    driver::ReplayDriver,
     request::{AuditRequest, OtherCopies},
     running::Auditor,
 };
@@ -32,10 +30,13 @@ pub use crate::audit::answer::faults::{JobFault, NegativeCount};
 #[doc(inline)]
 pub use crate::audit::fault::negative::SubtractedChild;
 use crate::error::Error;
-use crate::ledger::{LedgerFile, StoredCounts};
+use crate::ledger::StoredCounts;
 use crate::query::filter::Filter;
-use crate::replay::{Replay, ReplayPlan, ReplaySource, Subscriber, TrialOutcome};
+use crate::replay::notes::Notes;
+use crate::replay::{Replay, ReplayPlan, Subscriber};
 use crate::rows::LogBodies;
+use crate::run::input::{Input, InputOptions};
+use crate::run::replaying;
 use unfiltered::UnfilteredAudit;
 
 /// Audits a server's data directory, a copy of its log, a backup or a ledger, as `raftscope audit PATH` does.
@@ -44,13 +45,14 @@ pub fn audit_path(path: impl AsRef<Path>) -> Result<AuditAnswer, Error> {
     let everything = Filter::default();
     let plan = ReplayPlan::default();
     let request = AuditRequest::new(&everything, &plan.types);
-    if let Some(ledger) = LedgerFile::open(path)? {
+    let input = Input::at(vec![path.to_owned()], true)?;
+    if let Some(ledger) = input.ledger() {
         return match ledger.counts(&plan.range, ())? {
             Some(counts) => audit(AuditSource::Ledger(&counts), &request, ()),
             None => Ok(ledger.audit_of_nothing()?),
         };
     }
-    match ReplaySource::open_unverified(path, ())?.start(&plan, request.start_options(), ())? {
+    match input.open(InputOptions::default(), ())?.start_replay(&plan, request.start_options(), ())? {
         Some(mut replay) => audit(AuditSource::Replay(&mut replay), &request, ()),
         None => AuditAnswer::of_nothing(path),
     }
@@ -65,22 +67,18 @@ pub enum AuditSource<'s> {
 
 /// Audits evidence that the caller has opened.
 #[doc(hidden)]
-pub fn audit(
-    source: AuditSource<'_>,
-    request: &AuditRequest<'_>,
-    driver: impl ReplayDriver,
-) -> Result<AuditAnswer, Error> {
+pub fn audit(source: AuditSource<'_>, request: &AuditRequest<'_>, mut notes: impl Notes) -> Result<AuditAnswer, Error> {
     let answer = match source {
         AuditSource::Ledger(counts) => {
             counts.check_last_state()?;
-            counts.audit(&request.plan, request.baseline, request.explains_summary, driver)?
+            counts.audit(&request.plan, request.baseline, request.explains_summary, &mut notes)?
         }
         AuditSource::Replay(replay) => {
             replay.check_last_state()?;
-            audit_all_jobs(replay, request, &mut [], driver)?.into_answer(request, replay)?
+            audit_all_jobs(replay, request, &mut [], &mut notes)?.into_answer(request, replay)?
         }
     };
-    request.plan.warn_of_filter(&answer.report, answer.last, driver);
+    request.plan.warn_of_filter(&answer.report, answer.last, notes);
     Ok(answer)
 }
 
@@ -90,19 +88,13 @@ pub(crate) fn audit_all_jobs(
     replay: &mut Replay,
     request: &AuditRequest<'_>,
     companions: &mut [&mut dyn Subscriber],
-    driver: impl ReplayDriver,
+    mut notes: impl Notes,
 ) -> Result<UnfilteredAudit, Error> {
     let evidence = replay.evidence.clone();
     let bodies = LogBodies::of(&evidence);
-    let start = |replay: &Replay| Auditor::start(*request, replay, &bodies, request.open_ledger(replay)?);
-
-    let mut auditor = start(replay)?;
+    let mut auditor = Auditor::start(*request, replay, &bodies, request.open_ledger(replay)?)?;
     // A lazy inference tries the likeliest rules on the first entries, and the auditor sees those entries too.
-    if driver.infer_rules(replay, &mut auditor.subscribers(&mut []))? == TrialOutcome::Refuted {
-        // The auditor has seen entries under the wrong rules, and the replay is back at its base.
-        auditor = start(replay)?;
-    }
-    // This continues after the entries of the trial.
-    driver.replay_range(replay, &mut auditor.subscribers(companions))?;
-    auditor.finish(replay, driver)
+    replay.settle_rules(replay.range.1, &mut auditor, &mut notes)?;
+    replaying::run(replay, &mut auditor.subscribers(companions), &mut notes)?;
+    auditor.finish(replay, notes)
 }

@@ -15,7 +15,7 @@ use crate::ledger::record::{self, Recorder};
 use crate::ledger::{FindingBatch, Ledger};
 use crate::replay::clock::EntryTime;
 use crate::replay::notes::Notes;
-use crate::replay::{Replay, Subscriber};
+use crate::replay::{Replay, Subscriber, TrialReader};
 use crate::rows::Bodies;
 use crate::types::Index;
 
@@ -24,6 +24,7 @@ pub struct Auditor<'a> {
     pub(super) audit: Audit<'a>,
     pub(super) recorder: Option<Recorder<'a>>,
     summary: Option<SummaryTracker>,
+    bodies: &'a dyn Bodies,
 }
 
 impl<'a> Auditor<'a> {
@@ -47,7 +48,7 @@ impl<'a> Auditor<'a> {
             Some(Subject::Job(job)) if request.explains_summary => Some(SummaryTracker::new(job.clone())),
             _ => None,
         };
-        Ok(Auditor { request, audit, recorder, summary })
+        Ok(Auditor { request, audit, recorder, summary, bodies })
     }
 
     /// Returns what the replay has to call: the auditor's own subscribers, and then the caller's `companions`.
@@ -64,7 +65,7 @@ impl<'a> Auditor<'a> {
 
     /// Completes the ledger after the replay has run, and returns the results about all jobs.
     pub(crate) fn finish(self, replay: &mut Replay, mut notes: impl Notes) -> Result<UnfilteredAudit, Error> {
-        let Auditor { request, audit, recorder, summary } = self;
+        let Auditor { request, audit, recorder, summary, .. } = self;
         let last_replayed_time = audit.time;
         let mut results = audit.into_results(replay.state());
         if request.options.prove {
@@ -105,6 +106,19 @@ impl<'a> Auditor<'a> {
     pub fn counts_broken_by(self, entry: Index, state: &State) -> Vec<BrokenCount> {
         let results = self.audit.into_results(state);
         BrokenCount::by_entry(entry, results.audited.all_findings(), &results.children)
+    }
+}
+
+impl TrialReader for Auditor<'_> {
+    type Error = Error;
+
+    fn trial_subscribers(&mut self) -> Vec<&mut dyn Subscriber> {
+        self.subscribers(&mut [])
+    }
+
+    fn start_over(&mut self, replay: &Replay) -> Result<(), Error> {
+        *self = Auditor::start(self.request, replay, self.bodies, self.request.open_ledger(replay)?)?;
+        Ok(())
     }
 }
 

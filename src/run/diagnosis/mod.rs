@@ -19,9 +19,10 @@ use crate::ledger::{LedgerFile, LedgerSpan};
 use crate::query::filter::Filter;
 use crate::query::history::subject::{self, Haystack};
 use crate::render::metrics::Observation;
+use crate::replay::notes::Notes;
 use crate::replay::{Replay, Subscriber};
 use crate::rows::{self, LogBodies};
-use crate::run::auditor::{self, AuditAnswer, AuditRequest, ReplayDriver};
+use crate::run::auditor::{self, AuditAnswer, AuditRequest};
 use crate::types::{Index, JobKey};
 #[doc(hidden)]
 pub use selection::ProblemSource;
@@ -78,14 +79,14 @@ pub enum UnmatchedId {
 pub fn diagnose(
     source: DiagnosisSource<'_>,
     question: &DiagnosisQuestion<'_>,
-    driver: impl ReplayDriver,
+    notes: impl Notes,
 ) -> Result<ClusterDiagnosis, Error> {
     match source {
         DiagnosisSource::Log { replay, request, companion } => {
-            diagnose_log(replay, &request, companion, question, driver)
+            diagnose_log(replay, &request, companion, question, notes)
         }
         DiagnosisSource::Ledger { ledger, span, has_ended_too } => {
-            diagnose_ledger(ledger, span, has_ended_too, question, driver)
+            diagnose_ledger(ledger, span, has_ended_too, question, notes)
         }
     }
 }
@@ -95,7 +96,7 @@ fn diagnose_log(
     request: &AuditRequest<'_>,
     companion: Option<&mut dyn Subscriber>,
     question: &DiagnosisQuestion<'_>,
-    driver: impl ReplayDriver,
+    notes: impl Notes,
 ) -> Result<ClusterDiagnosis, Error> {
     let evidence = replay.evidence.clone();
     let bodies = LogBodies::of(&evidence);
@@ -116,7 +117,7 @@ fn diagnose_log(
         companions.push(companion);
     }
     // The doctor gets the whole audit, because a filter that matches no count leaves the evidence complete.
-    let whole_audit = auditor::audit_all_jobs(replay, request, &mut companions, driver)?;
+    let whole_audit = auditor::audit_all_jobs(replay, request, &mut companions, notes)?;
     let asked = DoctorQuestion { scope: question.filter.scope(), subject: subject.as_ref() };
     let mut report = doctor.report(replay, &whole_audit.draft, asked, question.path);
     let mut audit = whole_audit.into_answer(request, replay)?;
@@ -136,7 +137,7 @@ fn diagnose_ledger(
     span: &LedgerSpan,
     has_ended_too: bool,
     question: &DiagnosisQuestion<'_>,
-    mut driver: impl ReplayDriver,
+    mut notes: impl Notes,
 ) -> Result<ClusterDiagnosis, Error> {
     let (first, last) = span.entries.unwrap_or_default();
     // What is open depends on the last state alone.
@@ -144,7 +145,7 @@ fn diagnose_ledger(
     let complete = span.entries.is_some() && span.is_sure() && unexamined.is_none();
     let mut doubts: Vec<_> = unexamined.or(ledger.unrecorded_revisions(last)?).into_iter().collect();
     for doubt in &doubts {
-        driver.warn(doubt.clone());
+        notes.warn(doubt.clone());
     }
     // The caller warns of these entries, as it does of the gaps.
     doubts.extend(span.unreadable.reasons());

@@ -34,7 +34,7 @@ const LAYERS: &[&[&str]] = &[
     &["live"],
     &["ledger"],
     &["render"],
-    &["run::feed"],
+    &["run::feed", "run::input", "run::replaying"],
     &["run::auditor"],
     &["run::diagnosis"],
     &["api"],

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use raftscope::evidence::{EvidenceError, Log, LogSink};
 use raftscope::replay::range::{LogMoment, Range};
-use raftscope::replay::{Purpose, ReplayPlan, ReplaySource, StartOptions, TrialOutcome};
+use raftscope::replay::{Purpose, Replay, ReplayPlan, ReplaySource, StartOptions, Subscriber, TrialReader};
 use raftscope::types::Index;
 use tempfile::tempdir;
 
@@ -43,6 +43,26 @@ impl Log for CountingLog {
     }
 }
 
+/// Records whether a replay has started over.
+#[derive(Debug, PartialEq)]
+enum TrialOutcome {
+    Confirmed,
+    Refuted,
+}
+
+impl TrialReader for TrialOutcome {
+    type Error = EvidenceError;
+
+    fn trial_subscribers(&mut self) -> Vec<&mut dyn Subscriber> {
+        Vec::new()
+    }
+
+    fn start_over(&mut self, _: &Replay) -> Result<(), EvidenceError> {
+        *self = TrialOutcome::Refuted;
+        Ok(())
+    }
+}
+
 /// Replays a log that begins with entry 1. Returns the outcome of the trial, and how many entries were applied.
 fn replay_lazily(name: &str, plan: &ReplayPlan) -> (TrialOutcome, u64) {
     let entries = Arc::new(AtomicU64::new(0));
@@ -51,7 +71,8 @@ fn replay_lazily(name: &str, plan: &ReplayPlan) -> (TrialOutcome, u64) {
     let options = StartOptions { infers_lazily: true, ..StartOptions::default() };
     let mut replay = source.start(plan, options, ()).unwrap().unwrap();
     let end = replay.range.1;
-    let outcome = replay.try_rules(end, &mut []).unwrap();
+    let mut outcome = TrialOutcome::Confirmed;
+    replay.settle_rules(end, &mut outcome, ()).unwrap();
     replay.run_to(end, &mut []).unwrap();
     assert_eq!(replay.reached.index, end);
     // The first pass only reads the keys.

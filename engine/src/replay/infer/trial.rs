@@ -30,12 +30,40 @@ pub(in crate::replay) struct Trial {
     run: ProbeRun,
 }
 
+/// Receives the entries of a trial, and can forget them. It must not print or store anything until the rules are
+/// confirmed.
+pub trait TrialReader {
+    type Error: From<EvidenceError>;
+
+    /// Returns the subscribers of the trial. The run after the trial needs the same ones, because it continues where the
+    /// trial has ended.
+    fn trial_subscribers(&mut self) -> Vec<&mut dyn Subscriber>;
+
+    /// Learns that the entries so far were applied with the right rules.
+    fn confirm(&mut self) -> Result<(), Self::Error> {
+        Ok(())
+    }
+
+    /// Forgets the entries so far, because their rules were wrong. The replay is at its base again, with the right rules.
+    fn start_over(&mut self, replay: &Replay) -> Result<(), Self::Error>;
+}
+
+/// A caller that wants only the state has nothing to forget.
+impl TrialReader for () {
+    type Error = EvidenceError;
+
+    fn trial_subscribers(&mut self) -> Vec<&mut dyn Subscriber> {
+        Vec::new()
+    }
+
+    fn start_over(&mut self, _: &Replay) -> Result<(), EvidenceError> {
+        Ok(())
+    }
+}
+
 /// Says whether the entries that subscribers received in a trial were applied with the right rules.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TrialOutcome {
-    /// The next run continues where the trial ended, so it needs the same subscribers.
+enum TrialOutcome {
     Confirmed,
-    /// The replay is at its base again, now with the right rules. The next run needs new subscribers.
     Refuted,
 }
 
@@ -88,15 +116,41 @@ impl Replay {
         self.trial.is_some()
     }
 
-    /// Finishes the inference, and passes the subscribers some of the entries up to `to` on the way. They must not print
-    /// or store anything until the rules are confirmed. If the rules are final already, this does nothing.
+    /// Finishes the inference, and passes the reader some of the entries up to `to` on the way. If their rules turn out
+    /// to be wrong, both the replay and the reader start over. If the rules are final already, this does nothing.
     #[doc(hidden)]
-    pub fn try_rules(
+    pub fn settle_rules<R: TrialReader>(
         &mut self,
+        to: Index,
+        reader: &mut R,
+        notes: impl Notes,
+    ) -> Result<(), R::Error> {
+        let Some(trial) = self.trial.take() else { return Ok(()) };
+        let mut progress = notes.replay_progress(self.reached.index.next(), to);
+        let outcome =
+            self.run_trial(trial, to, &mut steps::preceded_by(&mut *progress, &mut reader.trial_subscribers()))?;
+        drop(progress);
+        // A replay on trial has left out the notes about the version at its start.
+        match outcome {
+            TrialOutcome::Confirmed => {
+                reader.confirm()?;
+                self.chosen.explain(notes);
+            }
+            TrialOutcome::Refuted => {
+                self.chosen.explain(notes);
+                reader.start_over(self)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Leaves the replay after the entries of a confirmed trial, and at its base after a refuted one.
+    fn run_trial(
+        &mut self,
+        mut trial: Box<Trial>,
         to: Index,
         subscribers: &mut [&mut dyn Subscriber],
     ) -> Result<TrialOutcome, EvidenceError> {
-        let Some(mut trial) = self.trial.take() else { return Ok(TrialOutcome::Confirmed) };
         self.begin_run(to, subscribers)?;
         let state = self.follow_probe(&mut trial, to, subscribers)?;
 
@@ -124,12 +178,6 @@ impl Replay {
         self.rewind()?;
         self.note_damaged_snapshots();
         Ok(TrialOutcome::Refuted)
-    }
-
-    /// Adds the notes about the version, which a replay on trial has left out at its start.
-    #[doc(hidden)]
-    pub fn explain_rules(&self, notes: impl Notes) {
-        self.chosen.explain(notes);
     }
 
     /// Passes the entries of the probe's lead branch to the subscribers, and returns the state after the last of them.

@@ -1,21 +1,19 @@
-//! The options that say how to replay the evidence, and the exit code for evidence that is incomplete.
+//! The options that say how to open, alter and replay the evidence.
 
 use clap::Args;
-use raftscope::cluster::coverage::{self, QuestionScope};
-use raftscope::fsm::table::TableName;
+use raftscope::error::Error;
 use raftscope::replay::range::LogMoment;
 use raftscope::replay::rules::RulesName;
 use raftscope::replay::whatif::Alterations;
-use raftscope::replay::{Purpose, Replay, ReplayPlan};
+use raftscope::replay::{Purpose, ReplayPlan};
+use raftscope::run::input::InputOptions;
 use raftscope::support::jq::Expression;
 
+use crate::cli::args::invocation::{Invocation, OptionId};
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::backup::BackupFlag;
-use crate::cli::args::source::{json_log, partial};
-use crate::cli::error::CommandError;
 use crate::cli::legacy::append::AppendFlag;
-use crate::cli::output::exit::Exit;
-use crate::cli::output::terminal::{self, Reporter};
+use crate::cli::output::terminal;
 
 #[derive(Args, Clone, Debug, Default)]
 pub struct ReplayFlags {
@@ -56,13 +54,17 @@ fn patch(text: &str) -> Result<(LogMoment, String), String> {
 }
 
 impl ReplayFlags {
-    pub fn plan(&self, selection: &Selection, purpose: Purpose) -> Result<ReplayPlan, CommandError> {
-        let rules = match self.rules.as_slice() {
-            [] => RulesName::Auto,
-            [rules] => *rules,
-            _ => return Err(CommandError::usage("--rules is given twice; only `diff` compares two")),
-        };
-        Ok(self.plan_with_rules(selection, purpose, rules))
+    /// Returns the one value of `--rules`.
+    pub(super) fn single_rules(&self) -> Result<RulesName, Error> {
+        match self.rules.as_slice() {
+            [] => Ok(RulesName::Auto),
+            [rules] => Ok(*rules),
+            _ => Err(Error::Usage("--rules is given twice; only `diff` compares two".into())),
+        }
+    }
+
+    pub fn plan(&self, selection: &Selection, purpose: Purpose) -> Result<ReplayPlan, Error> {
+        Ok(self.plan_with_rules(selection, purpose, self.single_rules()?))
     }
 
     pub fn plan_with_rules(&self, selection: &Selection, purpose: Purpose, rules: RulesName) -> ReplayPlan {
@@ -70,40 +72,23 @@ impl ReplayFlags {
         ReplayPlan { purpose, range: selection.range, rules, from_nothing: self.allow_incomplete, types }
     }
 
-    pub(super) fn alterations(&self) -> Result<Alterations<Expression>, CommandError> {
-        let compile = |(at, code): &(LogMoment, String)| match Expression::compile(code, terminal::plain) {
-            Ok(expression) => Ok((*at, expression)),
-            Err(error) => Err(CommandError::usage(format!("--patch {at}: {error}"))),
-        };
-        let patch = self.patch.iter().map(compile).collect::<Result<_, _>>()?;
-        Ok(Alterations { skip: self.skip.clone(), patch })
-    }
-
-    /// Warns of what makes the answer unsure, and decides the exit code of an answer without findings. The last that a
-    /// command does with its replay: to free a large state takes longer than most answers, and the program ends now.
-    pub fn judge(&self, replay: Replay, reporter: &Reporter) -> Exit {
-        self.judge_needing(replay, &[TableName::Jobs, TableName::Allocs], reporter)
-    }
-
-    /// Does what [`ReplayFlags::judge`] does, for a command that has an answer if the evidence has these tables.
-    pub fn judge_needing(&self, replay: Replay, needed: &[TableName], reporter: &Reporter) -> Exit {
-        partial::note_missing_tables(replay.state(), reporter);
-        let has_tables = coverage::has_rows(replay.state(), needed, QuestionScope::Cluster);
-        self.judge_tables(replay, has_tables, reporter)
-    }
-
-    /// Does what [`ReplayFlags::judge`] does, for a command that has itself said which tables the evidence lacks.
-    pub fn judge_tables(&self, replay: Replay, has_needed_tables: bool, reporter: &Reporter) -> Exit {
-        json_log::note_unused(&replay, reporter);
-        let reasons = replay.reached.reasons();
-        std::mem::forget(replay);
-        for reason in &reasons {
-            reporter.warn(reason.as_str());
+    /// Returns the options for the library. It fails if the expression of a patch does not compile.
+    pub(super) fn input_options(&self, invocation: &Invocation) -> Result<InputOptions, Error> {
+        let mut patch = Vec::new();
+        for (at, code) in &self.patch {
+            let expression = Expression::compile(code, terminal::plain)
+                .map_err(|error| Error::Usage(format!("--patch {at}: {error}")))?;
+            patch.push((*at, expression));
         }
-        if (reasons.is_empty() && has_needed_tables) || self.allow_incomplete {
-            Exit::Success
-        } else {
-            Exit::Incomplete
-        }
+        Ok(InputOptions {
+            salvage: self.salvage,
+            allow_incomplete: self.allow_incomplete,
+            backups: self.backups.paths.clone(),
+            committed_only: self.committed_only,
+            append: self.appended.append.clone(),
+            ignore_gaps: invocation.has(OptionId::IgnoreGaps),
+            answer_states_assumptions: invocation.command.states_assumptions,
+            alterations: Alterations { skip: self.skip.clone(), patch },
+        })
     }
 }

@@ -6,13 +6,13 @@ use raftscope::replay::range::{LogMoment, Range};
 
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::verdict::{self, Verdict};
 use crate::cli::error::CommandError;
-use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
-/// Warns of the gaps in a range and of its entries that could not be replayed, and decides the exit code of an answer
+/// Warns of the gaps in a range and of its entries that could not be replayed, and returns the verdict of an answer
 /// without findings.
-pub fn judge(span: &LedgerSpan, flags: &ReplayFlags, reporter: &Reporter) -> Exit {
+pub fn judge(span: &LedgerSpan, reporter: &Reporter) -> Verdict {
     const SHOWN: usize = 5;
     for reason in span.unreadable.reasons() {
         reporter.warn(reason);
@@ -24,16 +24,17 @@ pub fn judge(span: &LedgerSpan, flags: &ReplayFlags, reporter: &Reporter) -> Exi
     if gaps.len() > SHOWN {
         reporter.warn(format!("there are {} gaps; `raftscope info --json` lists them all", gaps.len()));
     }
-    if span.is_sure() || flags.allow_incomplete { Exit::Success } else { Exit::Incomplete }
+    verdict::clean_if(span.is_sure())
 }
 
 /// Something was not found. That is no mistake of the user's if it can be in one of the gaps.
 pub fn unless_in_gap(error: CommandError, span: &LedgerSpan, flags: &ReplayFlags, reporter: &Reporter) -> CommandError {
     let is_unknown_name = matches!(error.cause, Error::Usage(_)) && error.mistake.is_none();
-    if is_unknown_name && !span.gaps.is_empty() && judge(span, flags, reporter) == Exit::Incomplete {
-        return CommandError::out_of_evidence(error.to_string());
+    if !is_unknown_name || span.gaps.is_empty() {
+        return error;
     }
-    error
+    judge(span, reporter);
+    if flags.allow_incomplete { error } else { CommandError::out_of_evidence(error.to_string()) }
 }
 
 /// With `--committed-only`, the range ends at the last entry that is proven.
@@ -61,7 +62,7 @@ pub fn asked_span(
     reporter: &Reporter,
 ) -> Result<LedgerSpan, CommandError> {
     let span = ledger.span(&committed(ledger, selection.range, flags, reporter)?, reporter)?;
-    judge(&span, flags, reporter);
+    judge(&span, reporter);
     Ok(span)
 }
 

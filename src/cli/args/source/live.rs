@@ -1,6 +1,5 @@
 //! `--live`, which reads a running cluster in place of PATH.
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -87,17 +86,10 @@ pub enum LiveNeed {
     Tables(#[cfg_attr(not(feature = "live"), expect(dead_code, reason = "nothing is read"))] Vec<TableName>),
 }
 
-/// The answer of a running cluster.
+/// What a running cluster has answered, apart from its state.
 pub struct LiveAnswer {
-    evidence: RefCell<Option<Evidence>>,
     #[cfg(feature = "live")]
     cluster: raftscope::live::LiveCluster,
-}
-
-impl LiveAnswer {
-    pub(super) fn take_evidence(&self) -> Result<Evidence, CommandError> {
-        self.evidence.take().ok_or_else(|| CommandError::internal("the cluster's answer was replayed twice"))
-    }
 }
 
 /// What was read, and from which address.
@@ -146,7 +138,11 @@ fn lack_of_feature() -> CommandError {
 #[cfg(feature = "live")]
 impl LiveAnswer {
     /// Reads the cluster, and narrows the selection to the job or the namespace that was read.
-    pub(super) fn read(need: &LiveNeed, selection: &mut Selection, reporter: &Reporter) -> Result<Self, CommandError> {
+    pub(super) fn read(
+        need: &LiveNeed,
+        selection: &mut Selection,
+        reporter: &Reporter,
+    ) -> Result<(Evidence, Self), CommandError> {
         use raftscope::live::{self, LivePurpose, LiveRequest};
 
         let purpose = match need {
@@ -167,12 +163,12 @@ impl LiveAnswer {
             match live::read(&request, reporter.live_progress(), reporter) {
                 Ok((evidence, mut cluster)) if cluster.job.as_ref() == Some(job) => {
                     cluster.asked_id = name.map(str::to_lowercase);
-                    let answer = LiveAnswer { evidence: Some(evidence).into(), cluster };
+                    let answer = LiveAnswer { cluster };
                     // A problem does not list every allocation that it has affected.
                     if purpose == LivePurpose::Diagnosis {
                         answer.select_job(selection);
                     }
-                    return Ok(answer);
+                    return Ok((evidence, answer));
                 }
                 // If the job has been purged, only the lists of the whole cluster have its rows.
                 Ok(_) => {}
@@ -194,16 +190,16 @@ impl LiveAnswer {
         if let (None, None, Some(namespace)) = (name, namespace, &cluster.namespace) {
             selection.narrow_to_namespace(namespace);
         }
-        let answer = LiveAnswer { evidence: Some(evidence).into(), cluster };
+        let answer = LiveAnswer { cluster };
         answer.select_job(selection);
-        Ok(answer)
+        Ok((evidence, answer))
     }
 
     pub(super) fn wait_for_deploy(
         GateOptions { limit, submitted }: GateOptions<'_>,
         selection: &mut Selection,
         reporter: &Reporter,
-    ) -> Result<(Self, GateVerdict), CommandError> {
+    ) -> Result<(Evidence, Self, GateVerdict), CommandError> {
         use raftscope::live::{self, DeployRequest, JudgedDeploy};
 
         let Some(name) = selection.name_text() else {
@@ -216,9 +212,9 @@ impl LiveAnswer {
         if cluster.job.is_none() {
             selection.name = None;
         }
-        let answer = LiveAnswer { evidence: Some(evidence).into(), cluster };
+        let answer = LiveAnswer { cluster };
         answer.select_job(selection);
-        Ok((answer, verdict))
+        Ok((evidence, answer, verdict))
     }
 
     /// Replaces the name that was typed with the whole name of the job that was read.
@@ -255,7 +251,7 @@ impl LiveAnswer {
 
 #[cfg(not(feature = "live"))]
 impl LiveAnswer {
-    pub(super) fn read(_: &LiveNeed, _: &mut Selection, _: &Reporter) -> Result<Self, CommandError> {
+    pub(super) fn read(_: &LiveNeed, _: &mut Selection, _: &Reporter) -> Result<(Evidence, Self), CommandError> {
         Err(lack_of_feature())
     }
 
@@ -263,7 +259,7 @@ impl LiveAnswer {
         _: GateOptions<'_>,
         _: &mut Selection,
         _: &Reporter,
-    ) -> Result<(Self, GateVerdict), CommandError> {
+    ) -> Result<(Evidence, Self, GateVerdict), CommandError> {
         Err(lack_of_feature())
     }
 

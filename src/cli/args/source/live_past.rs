@@ -6,8 +6,7 @@ use raftscope::query::history::subject::Subject;
 use raftscope::replay::Replay;
 
 use super::live::LiveNeed;
-use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::output::exit::Exit;
+use super::verdict::{self, Verdict};
 use crate::cli::output::terminal::Reporter;
 
 /// The question decides which tables are read. They are read whole, also for a job without a problem.
@@ -35,21 +34,18 @@ impl PastQuestion {
     }
 }
 
-impl ReplayFlags {
-    /// Decides the exit code of a history from a cluster, and warns of the rows that it needed and could not read.
-    pub fn judge_past(&self, replay: Replay, subject: Option<&Subject>, reporter: &Reporter) -> Exit {
-        use TableName::{Allocs, Evals, JobVersions};
-        let (needed, scope): (&[_], _) = match subject {
-            Some(Subject::Job(job)) => (&[JobVersions, Allocs, Evals], QuestionScope::Job(job)),
-            None | Some(Subject::Token(..)) => (&[JobVersions], QuestionScope::Cluster),
-            // Any other history comes from the object's own row.
-            Some(_) => (&[], QuestionScope::Cluster),
-        };
-        let is_answered = coverage::has_rows(replay.state(), needed, scope);
-        if !is_answered && let Some(lack) = replay.state().coverage().and_then(|c| coverage::tables_in_words(c, needed))
-        {
-            reporter.warn(lack);
-        }
-        self.judge_tables(replay, is_answered, reporter)
+/// Returns the verdict of a history from a cluster, and warns of the rows that it needed and could not read.
+pub fn judge_past(replay: Replay, subject: Option<&Subject>, reporter: &Reporter) -> Verdict {
+    use TableName::{Allocs, Evals, JobVersions};
+    let (needed, scope): (&[_], _) = match subject {
+        Some(Subject::Job(job)) => (&[JobVersions, Allocs, Evals], QuestionScope::Job(job)),
+        None | Some(Subject::Token(..)) => (&[JobVersions], QuestionScope::Cluster),
+        // Any other history comes from the object's own row.
+        Some(_) => (&[], QuestionScope::Cluster),
+    };
+    let is_answered = coverage::has_rows(replay.state(), needed, scope);
+    if !is_answered && let Some(lack) = replay.state().coverage().and_then(|c| coverage::tables_in_words(c, needed)) {
+        reporter.warn(lack);
     }
+    verdict::with_checked_tables(replay, is_answered, reporter)
 }

@@ -5,24 +5,9 @@ use raftscope::evidence::Evidence;
 use raftscope::evidence::coverage::PartialSource;
 use raftscope::fsm::state::State;
 use raftscope::fsm::table::TableName;
-use raftscope::support::shell::quote;
 
 use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
-
-/// Fails if the evidence has only stubs of jobs, from which a command would read empty specifications.
-pub fn require_specifications(evidence: &Evidence) -> Result<(), CommandError> {
-    let Some(coverage) = evidence.coverage() else { return Ok(()) };
-    if coverage.source != PartialSource::Bundle && !coverage.of(TableName::Jobs).stubs {
-        return Ok(());
-    }
-    Err(CommandError::usage(format!(
-        "{}: this {} has no job specifications, so only `raftscope audit`, `state` and `info` can read it; for other \
-         commands, take a backup with `nomad operator snapshot save`, or give a server's data directory",
-        quote(&evidence.window.path),
-        coverage.source
-    )))
-}
 
 /// Fails if the evidence lacks one of these tables, which `asker` would otherwise take for empty.
 pub fn require_tables(state: &State, tables: &[TableName], asker: &str) -> Result<(), CommandError> {

@@ -14,7 +14,8 @@ use raftscope::cluster::words::times;
 use raftscope::entry::redact::Redactor;
 use raftscope::replay::clock::EntryTime;
 use raftscope::replay::range::Range;
-use raftscope::replay::{Purpose, Replay};
+use raftscope::replay::{Purpose, Replay, StartOptions};
+use raftscope::run::replaying;
 use raftscope::types::Index;
 
 use crate::cli::args::flags::TypeNames;
@@ -23,6 +24,7 @@ use crate::cli::args::operands;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::verdict;
 use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
@@ -73,7 +75,7 @@ impl AtCommand {
         let range = Range { since: None, until: Some(moment) };
         let source = EvidenceSource::at(invocation, &self.replay, &path, reporter)?;
         let opened = source.open(&self.types.0, reporter)?;
-        let log = &*opened.evidence.log;
+        let log = &*opened.source.evidence.log;
         if let Some((_, last)) = log.bounds()
             && !self.replay.allow_incomplete
             && moment.is_past_end(log, last)?
@@ -82,10 +84,11 @@ impl AtCommand {
             return Err(CommandError::out_of_evidence(text));
         }
         let plan = self.replay.plan(&Selection::within(range, &self.types.0), Purpose::State)?;
-        let mut replay =
-            opened.replay(&plan, reporter)?.ok_or_else(|| CommandError::out_of_evidence("the log is empty"))?;
+        let mut replay = opened
+            .start_replay(&plan, StartOptions::default(), reporter)?
+            .ok_or_else(|| CommandError::out_of_evidence("the log is empty"))?;
         crate::cli::args::source::partial::note_missing_tables(replay.state(), reporter);
-        reporter.run(&mut replay, &mut [])?;
+        replaying::run(&mut replay, &mut [], reporter)?;
         for reason in replay.reached.reasons() {
             reporter.warn(reason);
         }
@@ -96,13 +99,12 @@ impl AtCommand {
                 "the replay stops at entry {reached}, before {asked}; --allow-incomplete serves that state"
             )));
         }
-        let is_accepted = replay.reached.is_sure() || self.replay.allow_incomplete;
+        let verdict = verdict::clean_if(replay.reached.is_sure());
         let hint = if self.command.is_empty() { "; type `exit` to leave this shell" } else { "" };
         reporter.note(format!("nomad sees the cluster after {}{hint}", entry_words(&replay, reached)?));
         let redactor = if self.unsafe_show_secrets { Redactor::showing() } else { Redactor::hiding() };
         Ok(match run_with_api(&self, replay, redactor, reporter)? {
-            0 if is_accepted => Exit::Success,
-            0 => Exit::Incomplete,
+            0 => source.exit(verdict),
             code => {
                 reporter.release();
                 // The code is the command's, and has none of the meanings of `Exit`.

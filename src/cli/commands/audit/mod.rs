@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use jiff::Timestamp;
 use raftscope::error::Error;
 use raftscope::render::Format;
-use raftscope::replay::{self, Purpose};
+use raftscope::replay::{self, Purpose, StartOptions};
 use raftscope::run::auditor::{AuditAnswer, AuditRequest, AuditSource, OtherCopies, audit};
 use raftscope::support::shell::quote;
 
@@ -16,7 +16,8 @@ use crate::cli::args::invocation::Invocation;
 use crate::cli::args::invocation::OptionId;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::source::live::LiveNeed;
-use crate::cli::args::source::{EvidenceSource, SourceRequest, ledger};
+use crate::cli::args::source::verdict::Verdict;
+use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest, ledger};
 use crate::cli::error::CommandError;
 use crate::cli::legacy::preview::ReconcilePreview;
 use crate::cli::output::exit::Exit;
@@ -63,11 +64,12 @@ impl AuditCommand {
 
         let AuditOutcome { mut answer, preview } = self.ask(source, reporter)?;
         self.old.use_baselines(&answer, &self.selection, self.fail_on, reporter)?;
-        let exit = source.exit(answer.report().verdict);
+        let verdict = answer.report().verdict;
+        let passes = source.passes(verdict);
 
         self.warn_of_omissions(answer.scoped_verdict(), reporter);
         self.apply_limit(&mut answer, reporter);
-        let is_silent = reporter.is_quiet() && is_text && exit == Exit::Success && preview.is_none();
+        let is_silent = reporter.is_quiet() && is_text && passes && preview.is_none();
         if is_silent {
             for warning in answer.faults_between_runs() {
                 reporter.warn_always(&warning);
@@ -78,14 +80,14 @@ impl AuditCommand {
         if let Some(warning) = answer.stalled_log(Timestamp::now()) {
             reporter.warn_always(&warning);
         }
-        if reporter.is_quiet() && exit == Exit::Success {
+        if reporter.is_quiet() && passes {
             // A quiet success drops its warnings, but must not hide what it has assumed or left out of a log in JSON.
             for sentence in answer.scoped_verdict().json_limits() {
                 reporter.immediate().warn(sentence);
             }
         }
         self.mark_reported(&answer, &self.ledger_reporter(reporter))?;
-        Ok(if self.exit_zero { Exit::Success } else { exit })
+        Ok(source.exit(if self.exit_zero { Verdict::Clean } else { verdict }))
     }
 
     /// Opens the evidence, and has the library audit it.
@@ -101,7 +103,12 @@ impl AuditCommand {
         let plan = &self.replay.plan(&self.selection, Purpose::History)?;
         let request =
             AuditRequest { copies: (paths.len() > 1).then_some(OtherCopies { paths, plan }), ..self.request() };
-        let replay = source.start_replay(&self.selection, plan, request.start_options(), reporter);
+        let StartOptions { lookback, infers_lazily, .. } = request.start_options();
+        let replay = source.start_replay(
+            &self.selection,
+            ReplayRequest { lookback, infers_lazily, ..ReplayRequest::HISTORY },
+            reporter,
+        );
         let Some(mut replay) = replay.map_err(|error| suggest_state(error, paths))? else {
             return Ok(AuditOutcome { answer: AuditAnswer::of_nothing(source.path())?, preview: None });
         };

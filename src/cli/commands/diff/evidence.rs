@@ -7,16 +7,18 @@ use raftscope::fsm::state::State;
 use raftscope::fsm::table::TableName;
 use raftscope::query::questions::diff::{self, DiffSide};
 use raftscope::render::Format;
+use raftscope::replay::Replay;
 use raftscope::replay::range::{LogMoment, Range};
-use raftscope::replay::{Purpose, Replay};
 use raftscope::rows::LogBodies;
+use raftscope::run::replaying;
 
 use super::sides::{self, ComparedState};
 use super::{DiffCommand, overview};
 use crate::cli::args::ask::is_spelled_as_path;
 use crate::cli::args::invocation::Invocation;
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::EvidenceSource;
+use crate::cli::args::source::verdict::{self, Verdict};
+use crate::cli::args::source::{EvidenceSource, ReplayRequest};
 use crate::cli::commands::at::entry_words;
 use crate::cli::commands::state::tables;
 use crate::cli::error::CommandError;
@@ -59,8 +61,10 @@ impl DiffCommand {
         reporter: &Reporter,
     ) -> Result<Exit, CommandError> {
         self.refuse_range()?;
-        let mut old = self.last_state(a, invocation, reporter)?;
-        let mut new = self.last_state(b, invocation, reporter)?;
+        let old_source = EvidenceSource::at(invocation, &self.replay, a, reporter)?;
+        let mut old = self.last_state(&old_source, reporter)?;
+        let new_source = EvidenceSource::at(invocation, &self.replay, b, reporter)?;
+        let mut new = self.last_state(&new_source, reporter)?;
         let rows = &self.selection;
         // A job that came or went is in only one of them.
         rows.filter.check(&old.evidence).or_else(|_| rows.filter.check(&new.evidence))?;
@@ -94,13 +98,17 @@ impl DiffCommand {
             None => self.print_changes(changes, reporter)?,
         }
         let has_tables = has_tables == [true; 2];
-        let judged = [old, new].map(|replay| self.replay.judge_tables(replay, has_tables, reporter));
+        let old_verdict = verdict::with_checked_tables(old, has_tables, reporter);
+        let new_verdict = verdict::with_checked_tables(new, has_tables, reporter);
         // Rows that are missing from damaged evidence look like changes.
-        Ok(match (judged, are_equal) {
-            ([Exit::Success, Exit::Success], true) => Exit::Success,
-            ([Exit::Success, Exit::Success], false) => Exit::Findings,
-            _ => Exit::Incomplete,
-        })
+        let verdict = if !old_source.passes(old_verdict) || !new_source.passes(new_verdict) {
+            Verdict::Inconclusive
+        } else if are_equal {
+            Verdict::Clean
+        } else {
+            Verdict::Findings
+        };
+        Ok(new_source.exit(verdict))
     }
 
     /// Removes the tables that a printed state does not have whole, because missing rows would look like changes. It
@@ -115,16 +123,12 @@ impl DiffCommand {
         if self.tables.is_empty() { is_whole(&TableName::Jobs) } else { self.tables.iter().all(is_whole) }
     }
 
-    fn last_state(&self, path: &Path, invocation: &Invocation, reporter: &Reporter) -> Result<Replay, CommandError> {
+    fn last_state(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Replay, CommandError> {
         let everything = Selection::within(Range::default(), &self.selection.types);
-        let replay = EvidenceSource::at(invocation, &self.replay, path, reporter)?.replay(
-            &everything,
-            Purpose::State,
-            reporter,
-        )?;
-        let mut replay =
-            replay.ok_or_else(|| CommandError::out_of_evidence(format!("{}: the log is empty", path.display())))?;
-        reporter.run(&mut replay, &mut [])?;
+        let replay = source.start_replay(&everything, ReplayRequest::STATE, reporter)?;
+        let mut replay = replay
+            .ok_or_else(|| CommandError::out_of_evidence(format!("{}: the log is empty", source.path().display())))?;
+        replaying::run(&mut replay, &mut [], reporter)?;
         Ok(replay)
     }
 }

@@ -20,8 +20,9 @@ use raftscope::query::questions::diff::{self, PatchOperation, StateChange};
 use raftscope::query::questions::parting::{FieldApart, Parting};
 use raftscope::render::{Field, Format};
 use raftscope::replay::clock::EntryRef;
-use raftscope::replay::{Purpose, Replay};
+use raftscope::replay::{Purpose, Replay, StartOptions};
 use raftscope::rows::LogBodies;
+use raftscope::run::replaying;
 use raftscope::types::Index;
 use serde::Serialize;
 
@@ -33,8 +34,9 @@ use crate::cli::args::invocation::OptionId;
 use crate::cli::args::operands;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::SourceRequest;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::verdict::{self, Verdict};
+use crate::cli::args::source::{ReplayRequest, SourceRequest};
 use crate::cli::error::CommandError;
 use crate::cli::legacy::diff::{JobApart, jobs_apart};
 use crate::cli::output::changes;
@@ -131,7 +133,7 @@ impl DiffCommand {
         let request = SourceRequest::new(invocation, &self.replay, rest, OperandForm::Job);
         let source = request.resolve(&mut self.selection, reporter)?;
         let tables = tables(&self.tables);
-        let replay = source.replay(&self.selection, Purpose::History, reporter)?;
+        let replay = source.start_replay(&self.selection, ReplayRequest::HISTORY, reporter)?;
         let mut replay = replay.ok_or_else(|| CommandError::out_of_evidence("there are no entries to compare"))?;
         let [a, b] = ends.map(|end| operands::resolve(end, &mut replay, reporter));
         let a = a?;
@@ -139,10 +141,10 @@ impl DiffCommand {
         reporter.detail(&format!("from the state after entry {a} to that after entry {b}"));
         let wanted =
             |replay: &Replay| sides::ComparedState::new(replay, &tables, &self.selection, self.output.style.format);
-        reporter.run_to(&mut replay, a.min(b), &mut [])?;
+        replaying::run_to(&mut replay, a.min(b), &mut [], reporter)?;
         let first = wanted(&replay)?;
         if replay.reached.stopped_by.is_none() && a != b {
-            reporter.run_to(&mut replay, a.max(b), &mut [])?;
+            replaying::run_to(&mut replay, a.max(b), &mut [], reporter)?;
         }
         let second = wanted(&replay)?;
         let (mut before, mut after) = if a <= b { (first, second) } else { (second, first) };
@@ -156,8 +158,8 @@ impl DiffCommand {
             diff::changes(&before.selected, &after.selected, &bodies, &mut self.output.redactor_for(&[&replay]))?;
         let are_equal = sides::are_equal(&changes, selects_other_rows, reporter);
         self.print_changes(changes, reporter)?;
-        let judged = self.replay.judge(replay, reporter);
-        Ok(if are_equal { judged } else { Exit::Findings })
+        let judged = verdict::of_replay(replay, reporter);
+        Ok(source.exit(if are_equal { judged } else { Verdict::Findings }))
     }
 
     fn print_changes(&self, mut changes: Vec<StateChange>, reporter: &Reporter) -> Result<(), CommandError> {
@@ -189,7 +191,8 @@ impl DiffCommand {
         );
         let open = |rules, reporter| {
             let plan = self.replay.plan_with_rules(&self.selection, Purpose::History, rules);
-            let replay = source.open(&self.selection.types, reporter)?.replay(&plan, reporter)?;
+            let replay =
+                source.open(&self.selection.types, reporter)?.start_replay(&plan, StartOptions::default(), reporter)?;
             replay.ok_or_else(|| CommandError::out_of_evidence("there are no entries to compare"))
         };
         let [a, b] = self.replay.rules[..] else { return Err(CommandError::internal("two rule books")) };
@@ -205,13 +208,13 @@ impl DiffCommand {
         let tables = tables(&self.tables);
         let parting = Parting::of(&mut replays, &tables, &self.selection.types, |index| progress.tick(index))?;
         drop(progress);
-        reporter.describe_end(&replays[0]);
+        replaying::describe_end(&replays[0], reporter);
         let is_json = self.output.style.format == Format::Json;
         let jobs = if is_json { jobs_apart(&mut replays, &self.selection)? } else { Vec::new() };
         self.print_parting(&parting, &jobs, &replays, reporter)?;
         let [replay, _] = replays;
-        let judged = self.replay.judge(replay, reporter);
-        Ok(if parting.first.is_some() { Exit::Findings } else { judged })
+        let judged = verdict::of_replay(replay, reporter);
+        Ok(source.exit(if parting.first.is_some() { Verdict::Findings } else { judged }))
     }
 
     fn print_parting(

@@ -20,7 +20,6 @@ use raftscope::error::Error;
 use raftscope::query::filter::Filter;
 use raftscope::render::Format;
 use raftscope::render::metrics::{self, Observation};
-use raftscope::replay::Purpose;
 use raftscope::run::auditor::AuditRequest;
 use raftscope::run::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, UnmatchedId, diagnose};
 use raftscope::types::Index;
@@ -34,7 +33,8 @@ use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::{EarlierFailure, GateOptions, LiveAnswer, LiveFlag, LiveNeed, LiveOrigin};
-use crate::cli::args::source::{EvidenceSource, SourceRequest};
+use crate::cli::args::source::verdict::Verdict;
+use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest};
 use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::{Output, formats_and_metrics};
@@ -135,17 +135,13 @@ impl DoctorCommand {
         if let Some(ledger) = source.ledger() {
             let span = &crate::cli::args::source::ledger::asked_span(ledger, &self.selection, &self.replay, reporter)?;
             let stored = DiagnosisSource::Ledger { ledger, span, has_ended_too: self.all };
-            return self.print(
-                diagnose(stored, &self.question(&source), reporter)?,
-                LiveDetails::default(),
-                &source,
-                reporter,
-            );
+            let diagnosis = diagnose(stored, &self.question(&source), reporter)?;
+            return Ok(source.exit(self.print(diagnosis, LiveDetails::default(), reporter)?));
         }
         let mut live = LiveDetails { origin: source.cluster().and_then(LiveAnswer::origin), earlier_failure: None };
-        let replay = source.replay(&self.selection, Purpose::History, reporter);
+        let replay = source.start_replay(&self.selection, ReplayRequest::HISTORY, reporter);
         let Some(mut replay) = replay.inspect_err(|_| live.note_origin(reporter))? else {
-            return self.print(self.without_evidence(path), live, &source, reporter);
+            return Ok(source.exit(self.print(self.without_evidence(path), live, reporter)?));
         };
         let everything = Filter::default();
         let request = AuditRequest::new(&everything, &self.selection.types);
@@ -171,13 +167,13 @@ impl DoctorCommand {
             reporter
                 .note(format!("most problems that ended before entry {} are not listed{hint}", replay.base.index()));
         }
-        let exit = self.print(diagnosis, live, &source, reporter);
-        if self.output.style.format == Format::Table && matches!(exit, Ok(Exit::Findings)) {
+        let verdict = self.print(diagnosis, live, reporter);
+        if self.output.style.format == Format::Table && matches!(verdict, Ok(Verdict::Findings)) {
             crate::cli::args::source::pipe::explain_suggestions(path, reporter);
         }
         // To free a large state takes a while, and the program ends now.
         std::mem::forget(replay);
-        exit
+        Ok(source.exit(verdict?))
     }
 
     fn warn_of_unused_options(&self, source: &EvidenceSource, reporter: &Reporter) {
@@ -233,19 +229,18 @@ impl DoctorCommand {
     }
 
     /// The metrics carry the verdict. A failure would keep cron from publishing them just when they matter.
-    fn print_metrics(&self, observation: &Observation) -> Result<Exit, CommandError> {
+    fn print_metrics(&self, observation: &Observation) -> Result<Verdict, CommandError> {
         let limit = self.metrics.limit().min(self.selection.max_rows());
         self.output.ready_text(&metrics::text(observation, limit)?)?;
-        Ok(Exit::Success)
+        Ok(Verdict::Clean)
     }
 
     fn print(
         &self,
         diagnosis: ClusterDiagnosis,
         live: LiveDetails<'_>,
-        source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<Exit, CommandError> {
+    ) -> Result<Verdict, CommandError> {
         let id = self.selection.id.get();
         if let Some(id) = id.filter(|_| diagnosis.unmatched_id == Some(UnmatchedId::Unknown)) {
             live.note_origin(reporter);
@@ -262,12 +257,11 @@ impl DoctorCommand {
             return self.print_metrics(observation);
         }
         let listing = ProblemListing { all: self.all || id.is_some(), limit: self.selection.limit, live };
-        let summary = match (listing.print(diagnosis, &self.output, reporter), &self.gate) {
+        match (listing.print(diagnosis, &self.output, reporter), &self.gate) {
             // `halt` in a jq expression must not turn a failed deploy into a success.
-            (Err(CommandError { cause: Error::Halt(0), .. }), Some(gate)) => verdict_of(gate),
-            (printed, _) => printed?,
-        };
-        Ok(source.exit(summary))
+            (Err(CommandError { cause: Error::Halt(0), .. }), Some(gate)) => Ok(verdict_of(gate)),
+            (printed, _) => printed,
+        }
     }
 }
 

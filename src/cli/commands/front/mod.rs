@@ -13,11 +13,11 @@ use raftscope::cluster::words::{counted, times};
 use raftscope::doctor::Problem;
 use raftscope::query::history::{ActHistory, Wanted};
 use raftscope::render::Format;
-use raftscope::replay::Purpose;
 use raftscope::replay::clock::EntryTime;
 use raftscope::rows::LogBodies;
 use raftscope::run::auditor::{AuditAnswer, AuditRequest};
 use raftscope::run::diagnosis::{DiagnosisQuestion, DiagnosisSource, diagnose};
+use raftscope::run::replaying;
 use raftscope::support::shell;
 use serde::Serialize;
 
@@ -29,7 +29,7 @@ use crate::cli::args::operands::OperandForm;
 use crate::cli::args::paths::PathArg;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::{SourceRequest, pipe};
+use crate::cli::args::source::{ReplayRequest, SourceRequest, pipe};
 use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -74,7 +74,8 @@ impl FrontPage {
             reporter,
         );
         let shown = pipe::heading(&path);
-        let Some(mut replay) = source.replay(&self.selection, Purpose::History, &reporter.quieter())? else {
+        let Some(mut replay) = source.start_replay(&self.selection, ReplayRequest::HISTORY, &reporter.quieter())?
+        else {
             let answer = AuditAnswer::of_nothing(&path)?;
             match self.output.style.format {
                 Format::Table => {
@@ -92,7 +93,7 @@ impl FrontPage {
         let quieter = &reporter.quieter();
         let log = DiagnosisSource::Log { replay: &mut replay, request, companion: Some(&mut history) };
         let diagnosis = diagnose(log, &DiagnosisQuestion::about_problems(&rows.filter, &path), quieter)?;
-        reporter.describe_end(&replay);
+        replaying::describe_end(&replay, reporter);
         let mut found = diagnosis.report;
         let answer = diagnosis.audit.map_or_else(|| AuditAnswer::of_nothing(&path), Ok)?;
         let report = answer.report();

@@ -13,6 +13,7 @@ use raftscope::query::history::{Act, ActHistory, ActValidity, Event, Folded, Ope
 use raftscope::render::{Cell, Field, Format, RowWriter, Tone};
 use raftscope::replay::clock::EntryTime;
 use raftscope::replay::{Rebased, Replay, Replayed, Subscriber};
+use raftscope::run::replaying;
 use raftscope::types::{Index, Term};
 
 use crate::cli::output::terminal::Reporter;
@@ -292,7 +293,7 @@ impl<'p> EventLines<'p> {
         let streams = self.wanted.scope() == Scope::Cluster && self.output.style.format != Format::Table;
         let mut printer =
             Printer { history, lines: self, streams, held: Vec::new(), batch_end: BATCH, began: None, failed: None };
-        reporter.run(replay, &mut [&mut printer])?;
+        replaying::run(replay, &mut [&mut printer], reporter)?;
         let Printer { mut history, mut lines, mut held, began, failed, .. } = printer;
         failed.map_or(Ok(()), Err)?;
         held.append(&mut history.acts);

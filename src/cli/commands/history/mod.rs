@@ -20,11 +20,12 @@ use crate::cli::args::flags::TypeNames;
 use crate::cli::args::invocation::Invocation;
 use crate::cli::args::range::RangeFlags;
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::SourceRequest;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::ledger::{committed, judge, unless_in_gap};
 use crate::cli::args::source::live::LiveFlag;
-use crate::cli::args::source::live_past::PastQuestion;
+use crate::cli::args::source::live_past::{PastQuestion, judge_past};
+use crate::cli::args::source::verdict::{self, Verdict};
+use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest};
 use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -84,12 +85,18 @@ impl HistoryCommand {
         if self.follow.is_set {
             return self.follow(source.path(), reporter);
         }
+        let verdict = self.answer(&source, reporter)?;
+        Ok(source.exit(verdict))
+    }
+
+    /// Prints the answer, and returns its verdict.
+    fn answer(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Verdict, CommandError> {
         if let Some(ledger) = source.ledger() {
             return self.of_ledger(ledger, reporter);
         }
-        let Some(mut replay) = source.replay_whole_log(&self.selection, reporter)? else {
+        let Some(mut replay) = source.start_replay(&self.selection, ReplayRequest::WHOLE_LOG, reporter)? else {
             self.lines(Wanted::default()).finish()?;
-            return Ok(source.exit_without_entries(Exit::Success, reporter));
+            return Ok(source.verdict_without_entries(Verdict::Clean, reporter));
         };
         let wanted = self.wanted_in_log(&replay)?;
         let subject = wanted.subject.clone();
@@ -107,9 +114,9 @@ impl HistoryCommand {
             reporter.note(format!("there is no such event{hint}"));
         }
         if source.is_cluster() {
-            return Ok(self.replay.judge_past(replay, subject.as_ref(), reporter));
+            return Ok(judge_past(replay, subject.as_ref(), reporter));
         }
-        Ok(self.replay.judge(replay, reporter))
+        Ok(verdict::of_replay(replay, reporter))
     }
 
     /// `--namespace` narrows the acts of the cluster or of a token. For any other subject, it only helps to find it.
@@ -150,13 +157,13 @@ impl HistoryCommand {
     }
 
     /// A ledger has what people did and the lives of jobs, for as long as it was kept.
-    fn of_ledger(&self, ledger: &LedgerFile, reporter: &Reporter) -> Result<Exit, CommandError> {
+    fn of_ledger(&self, ledger: &LedgerFile, reporter: &Reporter) -> Result<Verdict, CommandError> {
         let span = ledger.event_span(&committed(ledger, self.selection.range, &self.replay, reporter)?, reporter)?;
         if let Some(warning) = ledger.unrecorded_events()? {
             reporter.warn(warning);
             if ledger.first_event()?.is_none() {
                 self.lines(Wanted::default()).finish()?;
-                return Ok(judge(&span, &self.replay, reporter));
+                return Ok(judge(&span, reporter));
             }
         }
         let wanted =
@@ -181,6 +188,6 @@ impl HistoryCommand {
         })?;
         lines.print_operations(Index(u64::MAX), &namesakes)?;
         lines.finish()?;
-        Ok(judge(&span, &self.replay, reporter))
+        Ok(judge(&span, reporter))
     }
 }

@@ -17,9 +17,9 @@ use raftscope::query::questions::info::{
     DatedTerm, EvidenceInfo, IndexRun, LargeEntry, LogTally, ReplayReach, SalvageCount, SnapshotCheck, TypeCount,
 };
 use raftscope::render::{Field, Format};
+use raftscope::run::input::{NOTHING_TO_CARVE, OVERTAKEN};
 use raftscope::types::Index;
 
-use super::logs::salvage::{NOTHING_TO_CARVE, OVERTAKEN};
 use crate::cli::args::flags::TypeNames;
 use crate::cli::args::invocation::Invocation;
 use crate::cli::args::paths::PathArg;

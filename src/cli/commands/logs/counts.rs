@@ -19,7 +19,7 @@ use raftscope::replay::base::Base;
 use raftscope::replay::counts::CountEvent;
 use raftscope::replay::notes::{Level, Notes};
 use raftscope::replay::reconstruct::{CountedRange, ParentStep, Reconstruction};
-use raftscope::replay::{Replay, Replayed};
+use raftscope::replay::{Replay, Replayed, Subscriber};
 use raftscope::types::{Index, JobKey, Term};
 
 use crate::cli::output::terminal::Reporter;
@@ -332,12 +332,13 @@ impl<'f> ParentCounts<'f> {
 /// Keeps the notes of a replay that nobody asked for. They matter only if the table turns out to have counts.
 pub(super) struct DeferredNotes {
     notes: Vec<String>,
-    is_verbose: bool,
+    /// The reporter shows the progress at once.
+    reporter: Reporter,
 }
 
 impl DeferredNotes {
     pub fn new(reporter: &Reporter) -> Self {
-        DeferredNotes { notes: Vec::new(), is_verbose: reporter.is_verbose() }
+        DeferredNotes { notes: Vec::new(), reporter: reporter.clone() }
     }
 
     pub fn report(&mut self, reporter: &Reporter) {
@@ -356,7 +357,11 @@ impl Notes for DeferredNotes {
     }
 
     fn wants_details(&self) -> bool {
-        self.is_verbose
+        self.reporter.is_verbose()
+    }
+
+    fn replay_progress(&self, first: Index, last: Index) -> Box<dyn Subscriber> {
+        (&self.reporter).replay_progress(first, last)
     }
 }
 

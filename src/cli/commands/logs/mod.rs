@@ -29,7 +29,7 @@ use crate::cli::args::selection::Selection;
 use crate::cli::args::source::backup::BackupFlag;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::json_log::ExcerptFlag;
-use crate::cli::args::source::{EvidenceSource, SourceRequest};
+use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::{self, Reporter};
@@ -41,7 +41,7 @@ mod follow;
 mod heading;
 mod replayed;
 mod row;
-pub mod salvage;
+mod salvage;
 mod status;
 mod unattributed;
 
@@ -178,8 +178,11 @@ impl LogsCommand {
             return Ok(());
         }
         let flags = ReplayFlags { salvage: self.salvage, allow_incomplete: true, ..self.replay_flags() };
-        let replay = EvidenceSource::at(source.invocation(), &flags, source.path(), reporter)?
-            .replay_whole_log(&Selection::default(), &reporter.muted())?;
+        let replay = EvidenceSource::at(source.invocation(), &flags, source.path(), reporter)?.start_replay(
+            &Selection::default(),
+            ReplayRequest::WHOLE_LOG,
+            &reporter.muted(),
+        )?;
         replay.map_or(Ok(()), |mut replay| self.selection.look_up_name(&mut replay))
     }
 
@@ -189,7 +192,7 @@ impl LogsCommand {
             self.selection.filter.check(&evidence)?;
             return Ok(evidence);
         }
-        let mut opened = source.open(&self.selection.types, reporter)?;
+        let mut opened = source.open(&self.selection.types, reporter)?.source;
         // A name that only an unproven entry has is not a typo.
         self.selection.filter.check(&opened.evidence)?;
         if self.committed_only {

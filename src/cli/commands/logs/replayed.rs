@@ -8,15 +8,15 @@ use raftscope::query::filter::attribution::roster::JobRoster;
 use raftscope::replay::range::Range;
 use raftscope::replay::reconstruct::Reconstruction;
 use raftscope::replay::{
-    Lookback, Purpose, Rebased, Replay, ReplaySource, Replayed, StartOptions, Subscriber, TrialOutcome,
+    Lookback, Purpose, Rebased, Replay, ReplaySource, Replayed, StartOptions, Subscriber, TrialReader,
 };
+use raftscope::run::replaying;
 use raftscope::types::Index;
 
 use super::counts::{self, DeferredNotes};
 use super::export::ExportCheck;
 use super::{LogsCommand, Pass};
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::json_log;
 use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
@@ -84,14 +84,12 @@ impl ListedLog {
         let is_replay_asked_for = pass.command.resolve;
         let mut listing = Listing::new(pass, replay, self.roster.as_ref(), from)?;
         if replay.is_on_trial() {
-            let outcome = listing.try_rules(replay, to)?;
+            let end = listing.begin_trial(base, to)?;
+            let mut reader = ListingOnTrial { listing: &mut listing, roster: self.roster.as_ref(), first: from };
             if is_replay_asked_for {
-                replay.explain_rules(reporter);
+                replay.settle_rules(end, &mut reader, reporter)?;
             } else {
-                replay.explain_rules(&mut self.notes);
-            }
-            if outcome == TrialOutcome::Refuted {
-                listing = Listing::new(pass, replay, self.roster.as_ref(), from)?;
+                replay.settle_rules(end, &mut reader, &mut self.notes)?;
             }
         }
         let has_counts = listing.pass.counts.is_some();
@@ -110,7 +108,7 @@ impl ListedLog {
             }
         }
         if has_counts || is_replay_asked_for {
-            json_log::note_unused(replay, reporter);
+            replaying::note_unused_entries(replay, reporter);
         }
         if has_counts {
             counts::note_limits(replay, listing.pass.first_printed, reporter);
@@ -147,36 +145,16 @@ impl<'l, 'p> Listing<'l, 'p> {
         roster: Option<&JobRoster>,
         next: Index,
     ) -> Result<Self, CommandError> {
-        pass.attribution = Some(Attribution::of_whole_log(replay)?);
-        // Only the rows of entries without a state need the reconstruction. A followed log can get a hole at any time.
-        if next <= replay.base.index() || !replay.holdings.holes.is_empty() || pass.command.follow {
-            pass.reconstruction = replay.reconstruction();
-        }
-        // A followed log can start over, and its table keeps the columns that it began with.
-        if pass.counts.is_none() && pass.printed == 0 {
-            pass.add_count_columns(replay, roster)?;
-        }
-        if let Some(counts) = &mut pass.counts {
-            counts.start(replay, next);
-        }
-        pass.export = pass.command.exported_parent().map(|parent| ExportCheck::new(parent.clone(), replay, next));
+        prepare_pass(pass, replay, roster, next)?;
         Ok(Listing { pass, evidence: replay.evidence.clone(), next })
     }
 
-    /// Lists the first entries while the version is inferred, and prints them only if their rules are confirmed.
-    fn try_rules(&mut self, replay: &mut Replay, to: Index) -> Result<TrialOutcome, CommandError> {
-        let base = replay.base.index();
+    /// Holds back the rows from now on, and lists the entries up to the `base`. Returns the last entry that a trial of
+    /// the rules has to pass on.
+    fn begin_trial(&mut self, base: Index, to: Index) -> Result<Index, CommandError> {
         self.pass.held = Some(Vec::new());
         self.catch_up(to.min(base))?;
-        let end = if self.needs_entries(to) { to } else { base };
-        let mut progress = self.pass.reporter.progress("replaying", base.next(), end);
-        let outcome = replay.try_rules(end, &mut [&mut progress, self])?;
-        drop(progress);
-        match outcome {
-            TrialOutcome::Confirmed => self.pass.print_held_rows()?,
-            TrialOutcome::Refuted => self.pass.start_again(),
-        }
-        Ok(outcome)
+        Ok(if self.needs_entries(to) { to } else { base })
     }
 
     fn needs_entries(&self, to: Index) -> bool {
@@ -201,6 +179,55 @@ impl<'l, 'p> Listing<'l, 'p> {
         let from = self.next;
         self.next = from.max(to.next());
         self.pass.scan(&self.evidence, from, to)
+    }
+}
+
+/// Prepares a pass to list the entries from `next` along a replay that is at its base.
+fn prepare_pass(
+    pass: &mut Pass<'_>,
+    replay: &Replay,
+    roster: Option<&JobRoster>,
+    next: Index,
+) -> Result<(), CommandError> {
+    pass.attribution = Some(Attribution::of_whole_log(replay)?);
+    // Only the rows of entries without a state need the reconstruction. A followed log can get a hole at any time.
+    if next <= replay.base.index() || !replay.holdings.holes.is_empty() || pass.command.follow {
+        pass.reconstruction = replay.reconstruction();
+    }
+    // A followed log can start over, and its table keeps the columns that it began with.
+    if pass.counts.is_none() && pass.printed == 0 {
+        pass.add_count_columns(replay, roster)?;
+    }
+    if let Some(counts) = &mut pass.counts {
+        counts.start(replay, next);
+    }
+    pass.export = pass.command.exported_parent().map(|parent| ExportCheck::new(parent.clone(), replay, next));
+    Ok(())
+}
+
+/// Lists the first entries while the version is inferred, and prints them only if their rules are confirmed.
+struct ListingOnTrial<'t, 'l, 'p> {
+    listing: &'t mut Listing<'l, 'p>,
+    roster: Option<&'t JobRoster>,
+    /// The first index to list.
+    first: Index,
+}
+
+impl TrialReader for ListingOnTrial<'_, '_, '_> {
+    type Error = CommandError;
+
+    fn trial_subscribers(&mut self) -> Vec<&mut dyn Subscriber> {
+        vec![self.listing]
+    }
+
+    fn confirm(&mut self) -> Result<(), CommandError> {
+        self.listing.pass.print_held_rows()
+    }
+
+    fn start_over(&mut self, replay: &Replay) -> Result<(), CommandError> {
+        self.listing.pass.start_again();
+        self.listing.next = self.first;
+        prepare_pass(self.listing.pass, replay, self.roster, self.first)
     }
 }
 

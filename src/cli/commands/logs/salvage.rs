@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 
 use raftscope::evidence::salvage::Carver;
 use raftscope::evidence::{self, Evidence, Log};
+use raftscope::run::input::{NOTHING_TO_CARVE, OVERTAKEN};
 use raftscope::types::{Index, IndexSpan};
 
 use super::replayed::ListedLog;
@@ -40,13 +41,6 @@ pub(super) fn print(command: &LogsCommand, source: &EvidenceSource, reporter: &R
     }
     pass.end()
 }
-
-/// What is said where there is nothing to carve in.
-pub const NOTHING_TO_CARVE: &str = "--salvage carves a raft.db or the segments of a write-ahead log, and this log is in neither; name the raft.db itself to carve it";
-
-/// What is said where carving cannot be relied on.
-pub const OVERTAKEN: &str =
-    "a server wrote to the file meanwhile: carved entries may be new ones of its log; carve a copy";
 
 /// Which indexes are asked for, of the log and of what is carved.
 fn ranges(

@@ -9,7 +9,6 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 use raftscope::audit::report::AuditVerdict;
 use raftscope::ledger::OutputFile;
-use raftscope::replay::Purpose;
 use raftscope::report::assembly::{AssembledReport, HtmlOptions, ReportEvidence, ReportReach, ReportRequest};
 use raftscope::report::{html, markdown};
 
@@ -22,7 +21,7 @@ use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::LiveFlag;
 use crate::cli::args::source::live::LiveNeed;
-use crate::cli::args::source::{EvidenceSource, SourceRequest, ledger};
+use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest, ledger};
 use crate::cli::error::CommandError;
 use crate::cli::legacy::db::LedgerFlag;
 use crate::cli::legacy::report::ChartFlags;
@@ -119,7 +118,7 @@ impl ReportCommand {
             print(text.as_bytes())?;
         }
         match reach {
-            ReportReach::Complete => return Ok(Exit::Success),
+            ReportReach::Complete => return Ok(source.exit(AuditVerdict::Clean)),
             ReportReach::Incomplete => {
                 reporter.warn("the evidence is incomplete: a fault could hide where it cannot be read");
             }
@@ -152,7 +151,7 @@ impl ReportCommand {
             let unused = [OptionId::Job, OptionId::All, OptionId::Prove, OptionId::UnsafeShowSecrets];
             source.invocation().warn_of_unused(&unused, "on a Markdown report; the HTML report uses it", reporter);
         }
-        let Some(mut replay) = self.db.open(source, &self.selection, Purpose::History, reporter)? else {
+        let Some(mut replay) = self.db.open(source, &self.selection, ReplayRequest::HISTORY, reporter)? else {
             return Ok(request.assemble(ReportEvidence::Nothing, reporter)?);
         };
         Ok(request.assemble(ReportEvidence::Replay(&mut replay), reporter)?)

@@ -11,6 +11,7 @@ use serde::Serialize;
 
 use super::{RestartsCommand, alloc, pick};
 use crate::cli::args::source::EvidenceSource;
+use crate::cli::args::source::verdict;
 use crate::cli::commands::audit;
 use crate::cli::commands::follow;
 use crate::cli::error::CommandError;
@@ -50,7 +51,7 @@ impl RestartsCommand {
                 if let Some(id) = &mut id {
                     if self.print_one(pick(&found, id)?, id, &mut feed, replay.range.1, reporter)? {
                         // The follower has warned already.
-                        return Ok(flags.judge(replay, &reporter.muted()));
+                        return Ok(source.exit(verdict::of_replay(replay, &reporter.muted())));
                     }
                 } else {
                     found.restarts.extend(found.singles.into_iter().filter(|_| self.single));
@@ -73,7 +74,7 @@ impl RestartsCommand {
         audit::follow::on_each_change(audit::follow::INTERVAL, source.paths(), reporter, |[before, _]| {
             let (restart, _, replay) = self.find_one(source, &id, if before.is_none() { reporter } else { &quiet })?;
             let has_ended = self.print_one(restart, &mut id, &mut feed, replay.range.1, reporter)?;
-            Ok(has_ended.then(|| self.replay.judge(replay, reporter)))
+            Ok(if has_ended { Some(source.exit(verdict::of_replay(replay, reporter))) } else { None })
         })
     }
 

@@ -13,8 +13,9 @@ use raftscope::query::restarts::story::RestartStep;
 use raftscope::query::restarts::threshold::Amount;
 use raftscope::query::restarts::{Batch, Below, Restart, RestartKind, RestartStatus};
 use raftscope::render::{Cell, Field, Format, Tone};
-use raftscope::replay::{Purpose, Replay};
+use raftscope::replay::Replay;
 use raftscope::rows::LogBodies;
+use raftscope::run::replaying;
 use raftscope::types::{ChildId, Term};
 use serde_json::json;
 
@@ -23,7 +24,8 @@ use crate::cli::args::invocation::Invocation;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::{EvidenceSource, SourceRequest};
+use crate::cli::args::source::verdict::{self, Verdict};
+use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest};
 use crate::cli::error::CommandError;
 use crate::cli::legacy::plan::PlanFlags;
 use crate::cli::output::exit::Exit;
@@ -143,22 +145,22 @@ impl RestartsCommand {
         self.selection.add_options(&self.ask);
         let request = SourceRequest::new(invocation, &self.replay, &self.ask.operands, OperandForm::Name);
         let source = request.resolve(&mut self.selection, reporter)?;
-        match &self.id {
-            _ if self.follow => {
-                source.look_up_name(&self.selection, reporter).and_then(|()| self.follow(&source, reporter))
-            }
-            Some(id) => self.one(&source, id, reporter),
-            None if self.planning.plan => {
-                self.planning.run(&source, &self.selection, &self.replay, &self.output, reporter)
-            }
-            None => self.list(&source, reporter),
+        if self.follow {
+            source.look_up_name(&self.selection, reporter)?;
+            return self.follow(&source, reporter);
         }
+        let verdict = match &self.id {
+            Some(id) => self.one(&source, id, reporter)?,
+            None if self.planning.plan => self.planning.run(&source, &self.selection, &self.output, reporter)?,
+            None => self.list(&source, reporter)?,
+        };
+        Ok(source.exit(verdict))
     }
 
-    fn list(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, CommandError> {
+    fn list(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Verdict, CommandError> {
         let Some((found, replay)) = self.find(source, reporter)? else {
             self.print(&[])?;
-            return Ok(source.exit_without_entries(Exit::Success, reporter));
+            return Ok(source.verdict_without_entries(Verdict::Clean, reporter));
         };
         if replay.evidence.log.bounds().is_none() {
             reporter.warn("a state has no entries, so it cannot show past restarts; give a server's data directory");
@@ -189,7 +191,7 @@ impl RestartsCommand {
         if !restarts.is_empty() {
             reporter.note("the counts are of running allocations, which may not be serving yet");
         }
-        Ok(self.replay.judge(replay, reporter))
+        Ok(verdict::of_replay(replay, reporter))
     }
 
     fn print(&self, restarts: &[ListedRestart]) -> Result<(), CommandError> {
@@ -207,7 +209,7 @@ impl RestartsCommand {
         }
     }
 
-    fn one(&self, source: &EvidenceSource, id: &str, reporter: &Reporter) -> Result<Exit, CommandError> {
+    fn one(&self, source: &EvidenceSource, id: &str, reporter: &Reporter) -> Result<Verdict, CommandError> {
         let (listed, notes, replay) = self.find_one(source, id, reporter)?;
         for note in notes.iter().chain(&listed.restart.notes) {
             reporter.note(note.as_str());
@@ -220,7 +222,7 @@ impl RestartsCommand {
             }
             _ => self.output.rows(STEPS).write_all(steps)?,
         }
-        Ok(self.replay.judge(replay, reporter))
+        Ok(verdict::of_replay(replay, reporter))
     }
 
     fn find(
@@ -228,11 +230,13 @@ impl RestartsCommand {
         source: &EvidenceSource,
         reporter: &Reporter,
     ) -> Result<Option<(RestartList, Replay)>, CommandError> {
-        let Some(mut replay) = source.replay(&self.selection, Purpose::History, reporter)? else { return Ok(None) };
+        let Some(mut replay) = source.start_replay(&self.selection, ReplayRequest::HISTORY, reporter)? else {
+            return Ok(None);
+        };
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut lister = RestartLister::new(&bodies);
-        reporter.run(&mut replay, &mut [&mut lister])?;
+        replaying::run(&mut replay, &mut [&mut lister], reporter)?;
         Ok(Some((self.found(&lister, &replay), replay)))
     }
 

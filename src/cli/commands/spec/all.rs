@@ -5,15 +5,16 @@ use std::path::{Path, PathBuf};
 
 use raftscope::fsm::table::{TableName, global};
 use raftscope::query::questions::spec::{RunnableJob, runnable_jobs, write_jobs};
-use raftscope::replay::Purpose;
 use raftscope::rows::LogBodies;
+use raftscope::run::replaying;
 use raftscope::support::shell::quote;
 use serde_json::json;
 
 use super::{SpecCommand, SpecFormat};
-use crate::cli::args::source::EvidenceSource;
+use crate::cli::args::source::live_past::judge_past;
+use crate::cli::args::source::verdict::{self, Verdict};
+use crate::cli::args::source::{EvidenceSource, ReplayRequest};
 use crate::cli::error::CommandError;
-use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
 impl SpecCommand {
@@ -33,14 +34,14 @@ impl SpecCommand {
         folder: &Path,
         source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<Exit, CommandError> {
-        let replay = source.replay(&self.selection, Purpose::State, reporter)?;
+    ) -> Result<Verdict, CommandError> {
+        let replay = source.start_replay(&self.selection, ReplayRequest::STATE, reporter)?;
         let lack = if source.is_cluster() { "the cluster shows no job" } else { "the log is empty" };
         let mut replay = replay.ok_or_else(|| CommandError::out_of_evidence(lack))?;
         if source.is_cluster() {
             replay.state().jobs().try_for_each(|job| super::require_specification(&job.key, &replay))?;
         }
-        reporter.run(&mut replay, &mut [])?;
+        replaying::run(&mut replay, &mut [], reporter)?;
         let always_json = self.json || self.format == Some(SpecFormat::Json);
         let mut jobs = runnable_jobs(replay.state(), &LogBodies::of(&replay.evidence), always_json)?;
         if let Some(namespace) = self.selection.one_namespace() {
@@ -62,9 +63,9 @@ impl SpecCommand {
             reporter.note("the files hold arguments, environment variables and the like, with any secrets in them");
         }
         if source.is_cluster() {
-            return Ok(self.replay.judge_past(replay, None, reporter));
+            return Ok(judge_past(replay, None, reporter));
         }
-        Ok(self.replay.judge_needing(replay, &[TableName::Jobs], reporter))
+        Ok(verdict::needing_tables(replay, &[TableName::Jobs], reporter))
     }
 }
 

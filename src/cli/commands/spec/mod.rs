@@ -24,6 +24,7 @@ use raftscope::query::questions::spec::{
 use raftscope::replay::Replay;
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::rows::LogBodies;
+use raftscope::run::replaying;
 use raftscope::types::JobKey;
 
 use crate::cli::args::ask::NamespaceFlag;
@@ -34,7 +35,8 @@ use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::LiveFlag;
 use crate::cli::args::source::live_past::PastQuestion;
-use crate::cli::args::source::{EvidenceSource, SourceRequest};
+use crate::cli::args::source::verdict::{self, Verdict};
+use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest};
 use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
@@ -121,12 +123,18 @@ impl SpecCommand {
         let need = PastQuestion::Specification.need();
         let request = SourceRequest::new(invocation, &self.replay, &self.operands, form);
         let source = request.or_cluster(&self.live, need).resolve(&mut self.selection, reporter)?;
+        let verdict = self.answer(&source, reporter)?;
+        Ok(source.exit(verdict))
+    }
+
+    /// Prints the answer, and returns its verdict.
+    fn answer(&mut self, source: &EvidenceSource, reporter: &Reporter) -> Result<Verdict, CommandError> {
         if self.all
             && let Some(folder) = &self.output
         {
-            return self.write_all(folder, &source, reporter);
+            return self.write_all(folder, source, reporter);
         }
-        invocation.warn_of_unused(&[OptionId::Output], "without --all", reporter);
+        source.invocation().warn_of_unused(&[OptionId::Output], "without --all", reporter);
         self.version = self.number_or_tag.as_ref().and_then(|text| text.parse().ok());
         let tag = self.number_or_tag.clone().filter(|_| self.version.is_none());
         let name = self.selection.name_text().unwrap_or_default().to_owned();
@@ -135,11 +143,11 @@ impl SpecCommand {
                 let text = "--version: a ledger needs the number; `raftscope history` shows which version was tagged";
                 return Err(CommandError::usage(text));
             }
-            return self.of_ledger(&name, ledger, &source, reporter);
+            return self.of_ledger(&name, ledger, source, reporter);
         }
-        let replay = source.replay_whole_log(&self.selection, reporter)?;
+        let replay = source.start_replay(&self.selection, ReplayRequest::WHOLE_LOG, reporter)?;
         let replay = replay.ok_or_else(|| CommandError::out_of_evidence("the log is empty"))?;
-        self.print_from(&name, tag, replay, &source, reporter)
+        self.print_from(&name, tag, replay, source, reporter)
     }
 
     fn print_from(
@@ -149,7 +157,7 @@ impl SpecCommand {
         mut replay: Replay,
         source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<Exit, CommandError> {
+    ) -> Result<Verdict, CommandError> {
         // The base and the entries up to it tell more about an earlier version, such as its number.
         let until = Some(replay.range.1).filter(|until| *until < replay.base.index());
         replay.range.1 = replay.range.1.max(replay.base.index());
@@ -160,7 +168,7 @@ impl SpecCommand {
         let mut keeper = SpecKeeper::new(key.clone());
         let unproven = UnprovenEntries::of(&key, &replay);
         let mut tags = VersionTags::new(key.clone());
-        reporter.run(&mut replay, &mut [&mut keeper, &mut tags])?;
+        replaying::run(&mut replay, &mut [&mut keeper, &mut tags], reporter)?;
         if let Some(tag) = tag {
             self.version = Some(tags.version(&tag)?);
         }
@@ -170,7 +178,7 @@ impl SpecCommand {
             crate::cli::args::source::partial::require_tables(replay.state(), &[TableName::JobVersions], "spec")?;
         }
         let is_current = replay.state().coverage().is_none_or(|coverage| coverage.stale.is_none());
-        let exit = self.replay.judge_tables(replay, is_current, reporter);
+        let of_evidence = verdict::with_checked_tables(replay, is_current, reporter);
         let found = found.ok_or_else(|| self.not_found(&key))?;
         self.print(&key, &found.spec, found.version.map(|_| found.spec.version), source, reporter)?;
         for caveat in &found.caveats {
@@ -188,7 +196,7 @@ impl SpecCommand {
                 .caveats
                 .iter()
                 .any(|caveat| matches!(caveat, SpecCaveat::BeforeGap(_) | SpecCaveat::PreservedUnknown));
-        Ok(if is_unsure && !self.replay.allow_incomplete { Exit::Incomplete } else { exit })
+        Ok(if is_unsure { Verdict::Inconclusive } else { of_evidence })
     }
 
     fn of_ledger(
@@ -197,7 +205,7 @@ impl SpecCommand {
         ledger: &LedgerFile,
         source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<Exit, CommandError> {
+    ) -> Result<Verdict, CommandError> {
         if let Some(warning) = ledger.unrecorded_specs()? {
             reporter.warn(warning);
         }
@@ -219,14 +227,14 @@ impl SpecCommand {
         self.print(&key, &spec, Some(spec.version).filter(|version| *version != u64::MAX), source, reporter)?;
         let doubts = ledger.spec_doubts(&key, &span)?;
         span.gaps = doubts.gaps;
-        let exit = crate::cli::args::source::ledger::judge(&span, &self.replay, reporter);
+        let of_evidence = crate::cli::args::source::ledger::judge(&span, reporter);
         if let Some(at) = unproven {
             reporter.warn(format!("entry {at} is unproven: the cluster may not have committed it"));
-            return Ok(if self.replay.allow_incomplete { exit } else { Exit::Incomplete });
+            return Ok(Verdict::Inconclusive);
         }
-        let Some(at) = doubts.unkept.filter(|_| self.version.is_none()) else { return Ok(exit) };
+        let Some(at) = doubts.unkept.filter(|_| self.version.is_none()) else { return Ok(of_evidence) };
         reporter.warn(format!("entry {at} changed {key} again, and no run with --keep-specs saved that version"));
-        Ok(if self.replay.allow_incomplete { exit } else { Exit::Incomplete })
+        Ok(Verdict::Inconclusive)
     }
 
     fn not_found(&self, key: &JobKey) -> CommandError {

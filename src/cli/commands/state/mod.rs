@@ -17,8 +17,9 @@ use raftscope::fsm::state::State;
 use raftscope::fsm::table::{Printed, TableName};
 use raftscope::query::questions::diff::TableRows;
 use raftscope::render::Format;
-use raftscope::replay::{Lookback, Purpose, Replay, ReplayPlan, StartOptions};
+use raftscope::replay::Replay;
 use raftscope::rows::TablePrinter;
+use raftscope::run::replaying;
 use raftscope::support::jq::{Program, Reach};
 
 pub use choice::RowChoice;
@@ -34,7 +35,8 @@ use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::json_log::ExcerptFlag;
 use crate::cli::args::source::live::{LiveFlag, LiveNeed};
 use crate::cli::args::source::partial;
-use crate::cli::args::source::{EvidenceSource, SourceRequest};
+use crate::cli::args::source::verdict::{self, Verdict};
+use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest};
 use crate::cli::error::CommandError;
 use crate::cli::legacy::db::LedgerFlag;
 use crate::cli::output::exit::Exit;
@@ -114,16 +116,27 @@ impl StateCommand {
         self.selection.add_namespace(&self.namespace);
         let request = SourceRequest::new(invocation, &self.replay, &self.operands.operands, OperandForm::Job);
         let source = request.or_cluster(&self.live, need).resolve(&mut self.selection, reporter)?;
+        let verdict = self.answer(tables, &source, reporter)?;
+        Ok(source.exit(verdict))
+    }
+
+    /// Prints the answer, and returns its verdict.
+    fn answer(
+        &self,
+        mut tables: Vec<TableName>,
+        source: &EvidenceSource,
+        reporter: &Reporter,
+    ) -> Result<Verdict, CommandError> {
         if self.claims {
-            return self.print_claims(&source, reporter);
+            return self.print_claims(source, reporter);
         }
-        let replay = match self.replay_to_state(&source, reporter) {
+        let replay = match self.replay_to_state(source, reporter) {
             Ok(Some(replay)) => replay,
             Ok(None) => {
-                return self.print_empty(&tables).map(|()| source.exit_without_entries(Exit::Success, reporter));
+                return self.print_empty(&tables).map(|()| source.verdict_without_entries(Verdict::Clean, reporter));
             }
             Err(reason) if matches!(reason.cause, Error::OutOfEvidence(_)) => {
-                return match self.known_counts(&tables, &source, reporter) {
+                return match self.known_counts(&tables, source, reporter) {
                     Some(counts) => self.print_counts(&counts, &reason.to_string(), reporter),
                     None => Err(reason),
                 };
@@ -132,7 +145,7 @@ impl StateCommand {
         };
         if let Some(older) = replay.older_state()
             && self.prefers_counts_to_older_state()
-            && let Some(counts) = self.known_counts(&tables, &source, reporter)
+            && let Some(counts) = self.known_counts(&tables, source, reporter)
         {
             for reason in replay.reached.reasons() {
                 reporter.warn(reason);
@@ -179,19 +192,17 @@ impl StateCommand {
         }
         // The program ends sooner than it could free the rows.
         std::mem::forget(wanted);
-        Ok(self.replay.judge_tables(replay, has_tables, reporter))
+        Ok(verdict::with_checked_tables(replay, has_tables, reporter))
     }
 
     /// Returns `None` for an empty range.
     fn replay_to_state(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Option<Replay>, CommandError> {
-        if !self.db.is_given() {
-            return source.replay_to_state(&self.selection, reporter);
-        }
-        let mut replay = self.db.open(source, &self.selection, Purpose::State, reporter)?;
-        if let Some(replay) = &mut replay {
-            reporter.run(replay, &mut [])?;
-        }
-        Ok(replay)
+        // The answer shows only the rows of one state and not the version, so the inference can wait for the replay.
+        let request = ReplayRequest { infers_lazily: true, ..ReplayRequest::STATE };
+        let Some(mut replay) = self.db.open(source, &self.selection, request, reporter)? else { return Ok(None) };
+        replay.settle_rules(replay.range.1, &mut (), reporter)?;
+        replaying::run(&mut replay, &mut [], reporter)?;
+        Ok(Some(replay))
     }
 
     /// Returns true if the user has named a moment, and no table or field that reconstructed counts lack.
@@ -203,11 +214,11 @@ impl StateCommand {
     }
 
     /// Prints the reconstructed counts of an entry. `reason` says why its state is not printed.
-    fn print_counts(&self, counts: &KnownCounts, reason: &str, reporter: &Reporter) -> Result<Exit, CommandError> {
+    fn print_counts(&self, counts: &KnownCounts, reason: &str, reporter: &Reporter) -> Result<Verdict, CommandError> {
         counts.print(&self.output, self.selection.max_rows())?;
         // The output looks like a whole state, so even a quiet run warns.
         reporter.immediate().warn(format!("{}: {reason}", counts.limits()));
-        Ok(if self.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete })
+        Ok(Verdict::Inconclusive)
     }
 
     /// Returns `None` if the reconstructed counts answer nothing.
@@ -223,9 +234,8 @@ impl StateCommand {
         {
             return None;
         }
-        let plan = ReplayPlan { from_nothing: true, ..self.replay.plan(&self.selection, Purpose::History).ok()? };
-        let options = StartOptions { lookback: Lookback::Counts, ..StartOptions::default() };
-        let replay = source.start_replay(&self.selection, &plan, options, &reporter.muted()).ok()??;
+        let request = ReplayRequest { from_nothing: true, ..ReplayRequest::COUNTS };
+        let replay = source.start_replay(&self.selection, request, &reporter.muted()).ok()??;
         KnownCounts::find(&replay, filter)
     }
 
@@ -277,16 +287,16 @@ impl StateCommand {
     }
 
     /// `--filter` and `--since` choose the volumes.
-    fn print_claims(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, CommandError> {
+    fn print_claims(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Verdict, CommandError> {
         let Some(replay) = self.replay_to_state(source, reporter)? else {
-            return Ok(self.output.rows(claims::FIELDS).finish().map(|()| Exit::Success)?);
+            return Ok(self.output.rows(claims::FIELDS).finish().map(|()| Verdict::Clean)?);
         };
         let choice = RowChoice { rows: &self.selection, replay: &replay, since: replay.since() };
         let claims = claims::of_rows(&choice.choose(&claims::TABLES)?, &replay)?;
         self.output.rows(claims::FIELDS).write_all(claims.iter().take(self.selection.max_rows()))?;
         let scope = self.selection.filter.scope();
         let has_tables = partial::check_tables(replay.state(), &claims::TABLES, &claims::TABLES, scope, reporter);
-        Ok(self.replay.judge_tables(replay, has_tables, reporter))
+        Ok(verdict::with_checked_tables(replay, has_tables, reporter))
     }
 
     fn jq_can_reach(&self, table: TableName) -> bool {

@@ -8,12 +8,13 @@ use raftscope::api::ui::{
 use raftscope::api::{ApiPort, ReadApi};
 use raftscope::entry::redact::Redactor;
 use raftscope::error::Error;
-use raftscope::replay::Purpose;
 use raftscope::replay::range::Range;
+use raftscope::run::replaying;
 
 use super::UiCommand;
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::EvidenceSource;
+use crate::cli::args::source::verdict::Verdict;
+use crate::cli::args::source::{EvidenceSource, ReplayRequest};
 use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
@@ -35,18 +36,22 @@ impl UiCommand {
         reporter.note("open this URL, and keep it to yourself; Ctrl-C ends raftscope");
         print(format!("{}\n", site.url(&port)).as_bytes())?;
         site.serve(port).map_err(failed)?;
-        Ok(Exit::Success)
+        Ok(source.exit(Verdict::Clean))
     }
 
     fn subject(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<(UiSubject, PendingMarks), CommandError> {
         let path = source.path();
-        let replay = source.replay(&Selection::within(Range::default(), &self.types.0), Purpose::History, reporter)?;
+        let replay = source.start_replay(
+            &Selection::within(Range::default(), &self.types.0),
+            ReplayRequest::HISTORY,
+            reporter,
+        )?;
         let mut replay = replay.ok_or_else(|| CommandError::out_of_evidence("the log is empty"))?;
         crate::cli::args::source::partial::note_missing_tables(replay.state(), reporter);
         let until = self.until.map(|moment| MomentRange::of(&replay).until(moment, &replay, reporter)).transpose()?;
         let mut states = SavedStates::new(&replay);
         let at_base = replay.fork();
-        reporter.run(&mut replay, &mut [&mut states])?;
+        replaying::run(&mut replay, &mut [&mut states], reporter)?;
         for reason in replay.reached.reasons() {
             reporter.warn(reason);
         }

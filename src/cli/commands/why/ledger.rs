@@ -19,8 +19,8 @@ use super::{
 };
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::ledger::{judge, unless_in_gap};
+use crate::cli::args::source::verdict::Verdict;
 use crate::cli::error::CommandError;
-use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
 /// The columns of an entry in CSV.
@@ -41,7 +41,7 @@ impl WhyCommand {
         ledger: &LedgerFile,
         source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<Exit, CommandError> {
+    ) -> Result<Verdict, CommandError> {
         let all = ledger.event_span(&Range::default(), reporter)?;
         let namesakes = ledger.namesakes(&all)?;
         let moment = what.parse::<LogMoment>().ok();
@@ -50,7 +50,7 @@ impl WhyCommand {
             !what.contains(' ') && (moment.is_none() || what.len() >= SHORT_ID || is_too_high_for_index(what, last));
         let subject = is_name.then(|| ledger.find(what, self.selection.namespace()));
         if matches!(subject, Some(Err(_))) && self.incident_in_ledger(what, ledger, &all, source.path(), reporter)? {
-            return Ok(judge(&all, &self.replay, reporter));
+            return Ok(judge(&all, reporter));
         }
         match (subject, moment) {
             (Some(Ok(subject)), _) => {
@@ -83,11 +83,11 @@ impl WhyCommand {
                         ""
                     };
                     reporter.warn(format!("no {} in this ledger ended with such an error{doubt}", self.requests()));
-                    return Ok(Exit::Findings);
+                    return Ok(Verdict::Findings);
                 }
             }
         }
-        Ok(judge(&all, &self.replay, reporter))
+        Ok(judge(&all, reporter))
     }
 
     /// False if there are none.
@@ -104,7 +104,7 @@ impl WhyCommand {
         ledger: &LedgerFile,
         namesakes: &Namesakes,
         reporter: &Reporter,
-    ) -> Result<Exit, CommandError> {
+    ) -> Result<Verdict, CommandError> {
         let mut span: LedgerSpan = ledger.event_span(&Range { since: None, until: Some(moment) }, reporter)?;
         let Some((_, at)) = span.entries else {
             return Err(CommandError::out_of_evidence("there is no entry to explain"));
@@ -113,7 +113,7 @@ impl WhyCommand {
         let Some(entry) = ledger.entry(at, &acts)? else {
             acts.retain(|act| !act.is_gap());
             return if self.print_acts(acts, ledger, namesakes)? {
-                Ok(Exit::Success)
+                Ok(Verdict::Clean)
             } else {
                 Err(CommandError::out_of_evidence(format!("the ledger lacks entry {at}")))
             };
@@ -137,7 +137,7 @@ impl WhyCommand {
         reporter.note("a ledger has neither the body of an entry nor the rows that it changed; the log has both");
         // An earlier gap does not change what the ledger has of this entry.
         span.gaps.clear();
-        Ok(judge(&span, &self.replay, reporter))
+        Ok(judge(&span, reporter))
     }
 }
 

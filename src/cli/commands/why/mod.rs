@@ -22,6 +22,7 @@ use raftscope::replay::Replay;
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::rows::LogBodies;
 use raftscope::run::auditor::{AuditRequest, Auditor};
+use raftscope::run::replaying;
 use raftscope::support::shell;
 use raftscope::types::{Index, JobKey};
 
@@ -35,9 +36,10 @@ use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::json_log::ExcerptFlag;
 use crate::cli::args::source::live::LiveFlag;
-use crate::cli::args::source::live_past::PastQuestion;
+use crate::cli::args::source::live_past::{PastQuestion, judge_past};
 use crate::cli::args::source::partial;
-use crate::cli::args::source::{EvidenceSource, SourceRequest};
+use crate::cli::args::source::verdict::{self, Verdict};
+use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest};
 use crate::cli::error::CommandError;
 use crate::cli::legacy::keys::WhyDocument;
 use crate::cli::output::changes;
@@ -96,20 +98,26 @@ impl WhyCommand {
         let need = PastQuestion::ObjectHistory.need();
         let request = SourceRequest::new(invocation, &self.replay, &self.ask.operands, OperandForm::RequiredText);
         let source = request.or_cluster(&self.live, need).resolve(&mut self.selection, reporter)?;
+        let verdict = self.answer(&source, reporter)?;
+        Ok(source.exit(verdict))
+    }
+
+    /// Prints the answer, and returns its verdict.
+    fn answer(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Verdict, CommandError> {
         let what = self.selection.name_text().unwrap_or_default();
         let panic = PanicClue::read(what);
         if panic.is_some() {
-            warn_of_selection(&source, reporter);
+            warn_of_selection(source, reporter);
         }
         if let Some(ledger) = source.ledger() {
             return match &panic {
                 Some(clue) => Ok(self.panic_in_ledger(clue, ledger, reporter)?),
-                None => self.of_ledger(what, ledger, &source, reporter),
+                None => self.of_ledger(what, ledger, source, reporter),
             };
         }
-        let replay = source.replay_whole_log(&self.selection, reporter)?;
+        let replay = source.start_replay(&self.selection, ReplayRequest::WHOLE_LOG, reporter)?;
         let replay = replay.ok_or_else(|| CommandError::out_of_evidence("there is no entry to explain"))?;
-        self.of_replay(what, panic, replay, &source, reporter)
+        self.of_replay(what, panic, replay, source, reporter)
     }
 
     fn of_replay(
@@ -119,12 +127,12 @@ impl WhyCommand {
         mut replay: Replay,
         source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<Exit, CommandError> {
+    ) -> Result<Verdict, CommandError> {
         if let Some(evidence) = partial::name_without_log(&replay.evidence)
             && (panic.is_some() || PanicClue::is_about_missing_entry(what))
         {
             reporter.warn(format!("{evidence} has no log entries; use the log of the server that panicked"));
-            return Ok(Exit::Findings);
+            return Ok(Verdict::Findings);
         }
         if PanicClue::is_about_missing_entry(what) {
             return Ok(self.missing_entries(&replay, reporter)?);
@@ -135,7 +143,7 @@ impl WhyCommand {
         let question = Question::of(what, self.selection.namespace(), &replay, reporter);
         let is_unknown = matches!(question, Err(_) | Ok(Question::Error { .. }));
         if is_unknown && self.incident_in_log(what, &mut replay, source.path(), reporter)? {
-            return Ok(self.replay.judge(replay, reporter));
+            return Ok(verdict::of_replay(replay, reporter));
         }
         match question? {
             Question::Entry(at) if replay.evidence.restored_at(at) => {
@@ -155,18 +163,18 @@ impl WhyCommand {
                 note_id_in_place_of_entry(what, &subject, reporter);
                 self.trace(subject.clone(), &mut replay, source, reporter)?;
                 if source.is_cluster() {
-                    return Ok(self.replay.judge_past(replay, Some(&subject), reporter));
+                    return Ok(judge_past(replay, Some(&subject), reporter));
                 }
             }
             Question::Error { not_a_name } => {
                 if !self.refusals(what, &mut replay, reporter)? {
                     not_a_name.map_or(Ok(()), Err)?;
                     reporter.warn(no_such_error(self.requests(), &replay));
-                    return Ok(Exit::Findings);
+                    return Ok(Verdict::Findings);
                 }
             }
         }
-        Ok(self.replay.judge(replay, reporter))
+        Ok(verdict::of_replay(replay, reporter))
     }
 
     /// Names what was searched for an error, so that a selection does not pass for the whole evidence.
@@ -189,7 +197,7 @@ impl WhyCommand {
         let mut traced = None;
         if matches!(subject, Subject::Alloc(_) | Subject::Eval(_) | Subject::Job(_)) {
             let mut tracer = ChainTracer::default();
-            reporter.run(replay, &mut [&mut tracer])?;
+            replaying::run(replay, &mut [&mut tracer], reporter)?;
             traced = match &subject {
                 Subject::Alloc(id) | Subject::Eval(id) => Some(id.clone()),
                 Subject::Job(job) => self.focus_of(job, replay, source, reporter),
@@ -280,15 +288,20 @@ impl WhyCommand {
         let everything = Filter::default();
         let mut auditor = Auditor::start(AuditRequest::new(&everything, &self.types.0), replay, &bodies, None)?;
         if shows_effect_later(at, replay) {
-            reporter.muted().run_to(&mut replay.fork(), replay.range.1, &mut auditor.subscribers(&mut []))?;
+            replaying::run_to(
+                &mut replay.fork(),
+                replay.range.1,
+                &mut auditor.subscribers(&mut []),
+                &reporter.muted(),
+            )?;
             // A replay that ended before the required base would be unsure because of a harmless gap.
             let last = if is_after_gap(at, replay) { at.max(replay.required_base) } else { at };
-            reporter.run_to(replay, last, &mut [&mut probe])?;
+            replaying::run_to(replay, last, &mut [&mut probe], reporter)?;
         } else {
-            reporter.run_to(replay, at, &mut auditor.subscribers(&mut [&mut probe]))?;
+            replaying::run_to(replay, at, &mut auditor.subscribers(&mut [&mut probe]), reporter)?;
         }
         let broken = auditor.counts_broken_by(at, replay.state());
-        reporter.describe_end(replay);
+        replaying::describe_end(replay, reporter);
         let Some(entry) = &probe.entry else {
             if evidence.log.facts().excerpt.is_some() && replay.reached.is_sure() {
                 return Err(CommandError::out_of_evidence(format!(

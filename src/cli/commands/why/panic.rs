@@ -10,8 +10,8 @@ use raftscope::replay::range::{LogMoment, Range};
 
 use super::WhyCommand;
 use crate::cli::args::source::ledger::judge;
+use crate::cli::args::source::verdict::{self, Verdict};
 use crate::cli::error::CommandError;
-use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
 static FIELDS: &[Field<PanicCandidate>] = &[
@@ -31,7 +31,7 @@ impl WhyCommand {
         clue: &PanicClue,
         mut replay: Replay,
         reporter: &Reporter,
-    ) -> Result<Exit, CommandError> {
+    ) -> Result<Verdict, CommandError> {
         match (&*clue.candidates(&*replay.evidence.log, &self.types.0)?, clue) {
             ([], PanicClue::Calls(_)) => return Ok(not_found(NO_CLUE, reporter)),
             ([], _) => {
@@ -44,11 +44,11 @@ impl WhyCommand {
             }
             (several, _) => self.list(several, clue, reporter)?,
         }
-        Ok(self.replay.judge(replay, reporter))
+        Ok(verdict::of_replay(replay, reporter))
     }
 
     /// Explains the panic of a server that could not read every entry after its newest snapshot.
-    pub(super) fn missing_entries(&self, replay: &Replay, reporter: &Reporter) -> Result<Exit, CommandError> {
+    pub(super) fn missing_entries(&self, replay: &Replay, reporter: &Reporter) -> Result<Verdict, CommandError> {
         let Holdings { bounds, holes, snapshots } = &replay.holdings;
         let needed = snapshots.last().copied().unwrap_or_default().next();
         let lack = match (bounds, holes.iter().find(|hole| hole.last >= needed)) {
@@ -71,7 +71,7 @@ impl WhyCommand {
         self.output.text(&format!(
             "The server cannot start: {lack}.\nThis assumes that PATH has all of the server's snapshots.\n"
         ))?;
-        Ok(Exit::Findings)
+        Ok(Verdict::Findings)
     }
 
     pub(super) fn panic_in_ledger(
@@ -79,7 +79,7 @@ impl WhyCommand {
         clue: &PanicClue,
         ledger: &LedgerFile,
         reporter: &Reporter,
-    ) -> Result<Exit, CommandError> {
+    ) -> Result<Verdict, CommandError> {
         let found = ledger.panic_candidates(clue, &self.types.0)?;
         let all = ledger.event_span(&Range::default(), reporter)?;
         if matches!(clue, PanicClue::Beginning(_)) {
@@ -98,7 +98,7 @@ impl WhyCommand {
                 reporter.note(format!("the panic fits entry {}{}", only.index, self.known_since(only)));
                 self.stored_entry(LogMoment::At(only.index.0), ledger, &ledger.namesakes(&all)?, reporter)
             }
-            (several, _) => self.list(several, clue, reporter).map(|()| judge(&all, &self.replay, reporter)),
+            (several, _) => self.list(several, clue, reporter).map(|()| judge(&all, reporter)),
         }
     }
 
@@ -119,7 +119,7 @@ impl WhyCommand {
     }
 }
 
-fn not_found(text: &str, reporter: &Reporter) -> Exit {
+fn not_found(text: &str, reporter: &Reporter) -> Verdict {
     reporter.warn(text);
-    Exit::Findings
+    Verdict::Findings
 }

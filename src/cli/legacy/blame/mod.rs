@@ -11,15 +11,16 @@ use raftscope::fsm::row::Children;
 use raftscope::fsm::state::State;
 use raftscope::query::filter::JobFact;
 use raftscope::render::{Cell, Field, Format, Tone};
-use raftscope::replay::Purpose;
+use raftscope::run::replaying;
 use raftscope::types::{JobKey, suggest};
 use serde::Serialize;
 
 use crate::cli::args::invocation::Invocation;
 use crate::cli::args::operands;
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::verdict;
+use crate::cli::args::source::{EvidenceSource, ReplayRequest};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
@@ -85,11 +86,11 @@ impl BlameCommand {
     pub fn run(self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         let ([id], path) = operands::split("blame", &self.operands, ["JOB"])?;
         let source = EvidenceSource::at(invocation, &self.replay, &path, reporter)?;
-        let replay = source.replay(&self.selection, Purpose::History, reporter)?;
+        let replay = source.start_replay(&self.selection, ReplayRequest::HISTORY, reporter)?;
         let mut replay = replay.ok_or_else(|| CommandError::out_of_evidence("there are no entries to blame"))?;
         let rows = &self.selection;
         let mut tracer = UnitTracer { id: &id, types: &rows.types, parents: BTreeMap::new() };
-        reporter.run(&mut replay, &mut [&mut tracer])?;
+        replaying::run(&mut replay, &mut [&mut tracer], reporter)?;
         let parent = self.choose(&tracer, replay.state())?;
         let mut units = tracer.parents.remove(&parent).unwrap_or_default().into_units(&parent, replay.state());
         units.retain(|unit| {
@@ -103,7 +104,7 @@ impl BlameCommand {
         });
         units.truncate(rows.limit.unwrap_or(usize::MAX));
         self.print(&parent, replay.state().summary(&parent).and_then(|summary| summary.children), &units)?;
-        Ok(self.replay.judge(replay, reporter))
+        Ok(source.exit(verdict::of_replay(replay, reporter)))
     }
 
     /// Prefers a job that exists at the end to one that was purged.

@@ -1,4 +1,4 @@
-//! `--salvage` of the commands that replay: carved entries take the place of those that the log has lost.
+//! Prepares a damaged log for a replay. Entries that are carved from its files take the place of those that it has lost.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -6,37 +6,43 @@ use std::ops::{ControlFlow, RangeInclusive};
 use std::path::Path;
 
 use jiff::Timestamp;
-use raftscope::entry::message_type::number_of;
-use raftscope::evidence::salvage::{self, Carver};
-use raftscope::evidence::window::{StoreKind, TermSpan};
-use raftscope::evidence::{Damage, EvidenceError, Log, LogLayer, LogSink, LogType, Record, Scanned};
-use raftscope::replay::{Replay, ReplaySource, committed};
-use raftscope::types::{Index, IndexSpan, Term};
 
-use crate::cli::commands::logs::salvage::{NOTHING_TO_CARVE, OVERTAKEN};
-use crate::cli::error::CommandError;
-use crate::cli::output::terminal::Reporter;
+use crate::entry::message_type::number_of;
+use crate::error::Error;
+use crate::evidence::salvage::{self, Carver};
+use crate::evidence::window::TermSpan;
+use crate::evidence::{Damage, EvidenceError, Log, LogLayer, LogSink, LogType, Record, Scanned};
+use crate::replay::notes::Notes;
+use crate::replay::{ReplaySource, committed};
+use crate::types::{Index, IndexSpan, Term};
+
+/// The note for a log whose files cannot be carved.
+pub const NOTHING_TO_CARVE: &str = "--salvage carves a raft.db or the segments of a write-ahead log, and this log is in neither; name the raft.db itself to carve it";
+
+/// The warning for a file that has changed while it was carved.
+pub const OVERTAKEN: &str =
+    "a server wrote to the file meanwhile: carved entries may be new ones of its log; carve a copy";
 
 const EVERYTHING: RangeInclusive<Index> = Index(0)..=Index(u64::MAX);
 
-/// Like [`ReplaySource::open`], with carved entries in the log.
-pub fn open(path: &Path, reporter: &Reporter) -> Result<ReplaySource, CommandError> {
+/// Does what [`ReplaySource::open`] does, and adds the carved entries to the log.
+pub(super) fn open(path: &Path, mut notes: impl Notes) -> Result<ReplaySource, Error> {
     let (mut evidence, carver) = salvage::open(path, number_of)?;
     for note in &evidence.window.notes {
-        reporter.note(note.as_str());
+        notes.note(note.as_str());
     }
     let mut altered = Vec::new();
     let live = live_terms(&*evidence.log)?;
     let carved = carver.as_ref().map(|carver| lost_entries(carver, &*evidence.log, &live)).transpose()?;
     match carved {
-        None => reporter.note(NOTHING_TO_CARVE),
-        Some(carved) if carved.is_empty() => reporter.note("--salvage found no entry that the log lacks"),
+        None => notes.note(NOTHING_TO_CARVE),
+        Some(carved) if carved.is_empty() => notes.note("--salvage found no entry that the log lacks"),
         Some(carved) => {
             let entries = if carved.len() == 1 { "1 entry".into() } else { format!("{} entries", carved.len()) };
             let mut terms: Vec<_> = carved.iter().map(|(index, entry)| (*index, entry.term)).chain(live).collect();
             terms.sort();
             let bounds = terms.first().zip(terms.last()).map(|(first, last)| (first.0, last.0));
-            reporter.warn(format!("the replay includes {entries} carved from the files"));
+            notes.warn(format!("the replay includes {entries} carved from the files"));
             altered.push(format!("salvage {entries}"));
             (evidence.window.first_index, evidence.window.last_index) = bounds.unzip();
             evidence.window.terms = terms.chunk_by(|a, b| a.1 == b.1).filter_map(term_span).collect();
@@ -44,17 +50,9 @@ pub fn open(path: &Path, reporter: &Reporter) -> Result<ReplaySource, CommandErr
         }
     }
     if carver.is_some_and(|carver| !carver.is_unchanged()) {
-        reporter.warn(OVERTAKEN);
+        notes.warn(OVERTAKEN);
     }
     Ok(ReplaySource { proven: committed::by_snapshots(&evidence), evidence, altered })
-}
-
-/// Whether the replay ended at damage in a file that can be carved.
-pub fn can_help(replay: &Replay) -> bool {
-    let is_unreadable = |damage: &Damage| damage.offset.is_some() || replay.evidence.log.bounds().is_none();
-    matches!(replay.evidence.window.store, StoreKind::Boltdb | StoreKind::Wal)
-        && replay.altered.is_empty()
-        && replay.reached.stopped_by.as_ref().is_some_and(is_unreadable)
 }
 
 fn term_span(run: &[(Index, Term)]) -> Option<TermSpan> {
