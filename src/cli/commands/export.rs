@@ -95,11 +95,8 @@ impl ExportCommand {
             file.export(|ledger| self.write(ledger, format, owner, last, reporter))??;
             return Ok(source.exit(judge(&all, reporter)));
         }
-        let replay = source.start_replay(
-            &Selection::within(self.range.get(), &self.types.0),
-            ReplayRequest::HISTORY,
-            reporter,
-        )?;
+        let selection = Selection::within(self.range.get(), &self.types.0);
+        let replay = source.start_replay(&selection, ReplayRequest::HISTORY, reporter)?;
         let Some(mut replay) = replay else {
             return Err(CommandError::out_of_evidence(format!("{}: there is nothing to export", path.display())));
         };

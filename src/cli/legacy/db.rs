@@ -19,8 +19,8 @@ pub struct LedgerFlag {
 }
 
 impl LedgerFlag {
-    /// Does what [`EvidenceSource::start_replay`] does. With `--db`, it ignores the request, and first extends the ledger
-    /// to the end of the range.
+    /// Does what [`EvidenceSource::start_replay`] does. With `--db`, it ignores the request, and first extends the
+    /// ledger to the end of the range.
     pub fn open(
         &self,
         source: &EvidenceSource,

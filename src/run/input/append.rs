@@ -1,4 +1,5 @@
-//! Adds the entries of a file after the last entry of the log. The file has one entry on each line, as `logs` prints it.
+//! Adds the entries of a file after the last entry of the log. The file has one entry on each line, as `logs` prints
+//! it.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};

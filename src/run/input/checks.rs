@@ -63,7 +63,8 @@ impl IdentityChecks {
     }
 }
 
-/// Warns of what the search for the log has passed over. A quiet success would hide that the wrong log may have been read.
+/// Warns of what the search for the log has passed over. A quiet success would hide that the wrong log may have been
+/// read.
 pub(super) fn warn_of_search(evidence: &Evidence, mut notes: impl Notes) {
     for warning in evidence.log.facts().search_warnings {
         notes.warn_despite_quiet(warning.to_string());

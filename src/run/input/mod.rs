@@ -4,9 +4,9 @@
 //! Input::at → Input::open → OpenedInput::alter → OpenedInput::start_replay
 //! ```
 //!
-//! [`Input::at`] decides whether a path is a ledger, which needs none of the later steps. `open` reads a log or a state,
-//! with `salvage.rs` for a damaged log and `servers.rs` for the logs of several servers. The caller can then check the
-//! evidence with `checks.rs`. `alter` adds backups and changes the log, with `append.rs` for further entries.
+//! [`Input::at`] decides whether a path is a ledger, which needs none of the later steps. `open` reads a log or a
+//! state, with `salvage.rs` for a damaged log and `servers.rs` for the logs of several servers. The caller can then
+//! check the evidence with `checks.rs`. `alter` adds backups and changes the log, with `append.rs` for further entries.
 
 mod append;
 mod checks;
@@ -234,7 +234,8 @@ pub fn warn_of_assumptions(excerpt: &Excerpt, mut notes: impl Notes) {
     }
 }
 
-/// Returns true if a command could read this path. A ledger that cannot be opened counts, so that it gets its own error.
+/// Returns true if a command could read this path. A ledger that cannot be opened counts, so that it gets its own
+/// error.
 pub fn is_log_or_ledger(path: &Path) -> bool {
     replay::open(path).is_ok() || !matches!(LedgerFile::open(path), Ok(None))
 }

@@ -1,4 +1,5 @@
-//! Prepares a damaged log for a replay. Entries that are carved from its files take the place of those that it has lost.
+//! Prepares a damaged log for a replay. Entries that are carved from its files take the place of those that it has
+//! lost.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -17,7 +18,8 @@ use crate::replay::{ReplaySource, committed};
 use crate::types::{Index, IndexSpan, Term};
 
 /// The note for a log whose files cannot be carved.
-pub const NOTHING_TO_CARVE: &str = "--salvage carves a raft.db or the segments of a write-ahead log, and this log is in neither; name the raft.db itself to carve it";
+pub const NOTHING_TO_CARVE: &str = "--salvage carves a raft.db or the segments of a write-ahead log, and this log is in \
+                                    neither; name the raft.db itself to carve it";
 
 /// The warning for a file that has changed while it was carved.
 pub const OVERTAKEN: &str =

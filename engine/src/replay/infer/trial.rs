@@ -35,8 +35,8 @@ pub(in crate::replay) struct Trial {
 pub trait TrialReader {
     type Error: From<EvidenceError>;
 
-    /// Returns the subscribers of the trial. The run after the trial needs the same ones, because it continues where the
-    /// trial has ended.
+    /// Returns the subscribers of the trial. The run after the trial needs the same ones, because it continues where
+    /// the trial has ended.
     fn trial_subscribers(&mut self) -> Vec<&mut dyn Subscriber>;
 
     /// Learns that the entries so far were applied with the right rules.
@@ -44,7 +44,8 @@ pub trait TrialReader {
         Ok(())
     }
 
-    /// Forgets the entries so far, because their rules were wrong. The replay is at its base again, with the right rules.
+    /// Forgets the entries so far, because their rules were wrong. The replay is at its base again, with the right
+    /// rules.
     fn start_over(&mut self, replay: &Replay) -> Result<(), Self::Error>;
 }
 

@@ -124,7 +124,8 @@ impl EvidenceSource {
             && source.path().is_dir()
             && let Ok(evidence) = replay::open(source.path())
         {
-            // A follower opens the log by itself, and does so many times. The directory is therefore checked once, here.
+            // A follower opens the log by itself, and does so many times. The directory is therefore checked once,
+            // here.
             source.identity_checks().run(&evidence, reporter);
         }
         Ok(source)

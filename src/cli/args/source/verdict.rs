@@ -1,7 +1,7 @@
 //! Turns the verdict of a command into its exit code.
 //!
-//! A command decides only what it has found, and whether the evidence was enough for that. [`EvidenceSource::exit`] then
-//! applies `--allow-incomplete` and the doubts that hold for any answer from that source.
+//! A command decides only what it has found, and whether the evidence was enough for that. [`EvidenceSource::exit`]
+//! then applies `--allow-incomplete` and the doubts that hold for any answer from that source.
 
 pub use raftscope::audit::report::AuditVerdict as Verdict;
 use raftscope::cluster::coverage::{self, QuestionScope};
@@ -28,8 +28,8 @@ impl EvidenceSource {
         }
     }
 
-    /// Returns true if the verdict itself is no reason to fail. `--allow-incomplete` accepts that a part of the evidence
-    /// is missing, but not that all of it is.
+    /// Returns true if the verdict itself is no reason to fail. `--allow-incomplete` accepts that a part of the
+    /// evidence is missing, but not that all of it is.
     pub fn passes(&self, verdict: Verdict) -> bool {
         match verdict {
             Verdict::Clean => true,

@@ -104,11 +104,8 @@ impl AuditCommand {
         let request =
             AuditRequest { copies: (paths.len() > 1).then_some(OtherCopies { paths, plan }), ..self.request() };
         let StartOptions { lookback, infers_lazily, .. } = request.start_options();
-        let replay = source.start_replay(
-            &self.selection,
-            ReplayRequest { lookback, infers_lazily, ..ReplayRequest::HISTORY },
-            reporter,
-        );
+        let replay_request = ReplayRequest { lookback, infers_lazily, ..ReplayRequest::HISTORY };
+        let replay = source.start_replay(&self.selection, replay_request, reporter);
         let Some(mut replay) = replay.map_err(|error| suggest_state(error, paths))? else {
             return Ok(AuditOutcome { answer: AuditAnswer::of_nothing(source.path())?, preview: None });
         };

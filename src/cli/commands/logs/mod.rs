@@ -178,11 +178,8 @@ impl LogsCommand {
             return Ok(());
         }
         let flags = ReplayFlags { salvage: self.salvage, allow_incomplete: true, ..self.replay_flags() };
-        let replay = EvidenceSource::at(source.invocation(), &flags, source.path(), reporter)?.start_replay(
-            &Selection::default(),
-            ReplayRequest::WHOLE_LOG,
-            &reporter.muted(),
-        )?;
+        let source = EvidenceSource::at(source.invocation(), &flags, source.path(), reporter)?;
+        let replay = source.start_replay(&Selection::default(), ReplayRequest::WHOLE_LOG, &reporter.muted())?;
         replay.map_or(Ok(()), |mut replay| self.selection.look_up_name(&mut replay))
     }
 

@@ -41,11 +41,8 @@ impl UiCommand {
 
     fn subject(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<(UiSubject, PendingMarks), CommandError> {
         let path = source.path();
-        let replay = source.start_replay(
-            &Selection::within(Range::default(), &self.types.0),
-            ReplayRequest::HISTORY,
-            reporter,
-        )?;
+        let selection = Selection::within(Range::default(), &self.types.0);
+        let replay = source.start_replay(&selection, ReplayRequest::HISTORY, reporter)?;
         let mut replay = replay.ok_or_else(|| CommandError::out_of_evidence("the log is empty"))?;
         crate::cli::args::source::partial::note_missing_tables(replay.state(), reporter);
         let until = self.until.map(|moment| MomentRange::of(&replay).until(moment, &replay, reporter)).transpose()?;
