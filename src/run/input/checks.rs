@@ -67,7 +67,7 @@ impl IdentityChecks {
 /// read.
 pub(super) fn warn_of_search(evidence: &Evidence, mut notes: impl Notes) {
     for warning in evidence.log.facts().search_warnings {
-        notes.warn_despite_quiet(warning.to_string());
+        notes.warn_despite_quiet(warning.clone());
     }
 }
 

@@ -8,7 +8,6 @@ use std::time::Duration;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{ArgMatches, Args};
 use raftscope::doctor::{DoctorReport, GateVerdict, LiveChecks, QuotedOutput};
-use raftscope::error::Error;
 use raftscope::evidence::Evidence;
 use raftscope::fsm::table::TableName;
 use raftscope::query::history::SecretValues;
@@ -143,6 +142,7 @@ impl LiveAnswer {
         selection: &mut Selection,
         reporter: &Reporter,
     ) -> Result<(Evidence, Self), CommandError> {
+        use raftscope::error::Error;
         use raftscope::live::{self, LivePurpose, LiveRequest};
 
         let purpose = match need {

@@ -111,7 +111,7 @@ impl WhyCommand {
         }
         if let Some(ledger) = source.ledger() {
             return match &panic {
-                Some(clue) => Ok(self.panic_in_ledger(clue, ledger, reporter)?),
+                Some(clue) => self.panic_in_ledger(clue, ledger, reporter),
                 None => self.of_ledger(what, ledger, source, reporter),
             };
         }
@@ -135,10 +135,10 @@ impl WhyCommand {
             return Ok(Verdict::Findings);
         }
         if PanicClue::is_about_missing_entry(what) {
-            return Ok(self.missing_entries(&replay, reporter)?);
+            return self.missing_entries(&replay, reporter);
         }
         if let Some(clue) = &panic {
-            return Ok(self.panic_in_log(clue, replay, reporter)?);
+            return self.panic_in_log(clue, replay, reporter);
         }
         let question = Question::of(what, self.selection.namespace(), &replay, reporter);
         let is_unknown = matches!(question, Err(_) | Ok(Question::Error { .. }));
