@@ -18,20 +18,23 @@ use raftscope::query::questions::find::{Finder, FoundValue};
 use raftscope::render::{Cell, Field};
 use raftscope::replay::base::Base;
 use raftscope::replay::clock::EntryRef;
-use raftscope::replay::{Purpose, Rebased, Replay, Replayed, Subscriber};
+use raftscope::replay::{Rebased, Replay, Replayed, Subscriber};
 use raftscope::rows::LogBodies;
+use raftscope::run::replaying;
 use raftscope::support::jq::Program;
 use raftscope::types::{Index, Term, suggest};
 use serde::Serialize;
 
+use crate::cli::args::invocation::Invocation;
 use crate::cli::args::operands;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::SourceRequest;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::json_log::{self, ExcerptFlag};
-use crate::cli::args::source::options::CommandLine;
+use crate::cli::args::source::json_log::ExcerptFlag;
 use crate::cli::args::source::partial;
+use crate::cli::args::source::verdict::{self, Verdict};
+use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest};
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::{self, Reporter};
@@ -96,16 +99,22 @@ pub struct FindCommand {
 }
 
 impl FindCommand {
-    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         let ([code], rest) = operands::split_off("find", &self.operands, ["EXPR"])?;
-        let request = SourceRequest::new(line, &self.replay, rest, OperandForm::Job);
+        let request = SourceRequest::new(invocation, &self.replay, rest, OperandForm::Job);
         let source = request.resolve(&mut self.selection, reporter)?;
+        let verdict = self.answer(&code, &source, reporter)?;
+        Ok(source.exit(verdict))
+    }
+
+    /// Prints the answer, and returns its verdict.
+    fn answer(&self, code: &str, source: &EvidenceSource, reporter: &Reporter) -> Result<Verdict, CommandError> {
         let program =
-            Program::compile(&code, terminal::plain).map_err(|error| Error::Usage(format!("find: {error}")))?;
+            Program::compile(code, terminal::plain).map_err(|error| CommandError::usage(format!("find: {error}")))?;
         let out = self.output.rows(FIELDS);
-        let Some(mut replay) = source.replay(&self.selection, Purpose::History, reporter)? else {
+        let Some(mut replay) = source.start_replay(&self.selection, ReplayRequest::HISTORY, reporter)? else {
             out.write_all([])?;
-            return Ok(source.exit_without_entries(Exit::Findings, reporter));
+            return Ok(source.verdict_without_entries(Verdict::Findings, reporter));
         };
         let named: Vec<_> = TableName::ALL.iter().copied().filter(|table| program.mentions(table.name())).collect();
         partial::require_tables(replay.state(), &named, "find")?;
@@ -116,7 +125,7 @@ impl FindCommand {
         let redactor = self.output.redactor_for(&[&replay]);
         let mut finder = Finder::new(&program, &bodies, redactor, self.changes).map_err(|name| {
             let hint = suggest::hint(&name, TableName::ALL.iter().map(|table| table.name()));
-            Error::Usage(format!("find: the state has no table `{name}`{hint}"))
+            CommandError::usage(format!("find: the state has no table `{name}`{hint}"))
         })?;
         if let Some(Subject::Job(job)) = self.selection.filter.subject() {
             finder.narrow_to(job.clone());
@@ -139,11 +148,11 @@ impl FindCommand {
             gap_ends: Vec::new(),
             failed: None,
         };
-        reporter.run(&mut replay, &mut [&mut search])?;
+        replaying::run(&mut replay, &mut [&mut search], reporter)?;
         match search.failed {
-            Some(Error::Jq(text)) => {
+            Some(CommandError { cause: Error::Jq(text), .. }) => {
                 let at = replay.reached.index;
-                return Err(Error::Usage(format!("find: the expression fails after entry {at}: {text}")));
+                return Err(CommandError::usage(format!("find: the expression fails after entry {at}: {text}")));
             }
             Some(error) => return Err(error),
             None => out.write_all(search.hits.iter().take(self.selection.max_rows()))?,
@@ -152,13 +161,12 @@ impl FindCommand {
             reporter.warn(warning);
         }
         if !search.hits.is_empty() {
-            json_log::note_unused(&replay, reporter);
-            return Ok(Exit::Success);
+            replaying::note_unused_entries(&replay, reporter);
+            return Ok(Verdict::Clean);
         }
-        Ok(match self.replay.judge_tables(replay, has_tables, reporter) {
-            Exit::Success => Exit::Findings,
-            unsure => unsure,
-        })
+        // Finding nothing is a failure, but only evidence that is sure enough can show it.
+        let of_evidence = verdict::with_checked_tables(replay, has_tables, reporter);
+        Ok(if source.passes(of_evidence) { Verdict::Findings } else { of_evidence })
     }
 
     /// Returns a warning if the range has entries before the first match that could not be searched, because they are
@@ -197,11 +205,11 @@ struct Search<'s> {
     last_state: Index,
     /// The snapshots from which the replay has continued after a hole.
     gap_ends: Vec<Index>,
-    failed: Option<Error>,
+    failed: Option<CommandError>,
 }
 
 impl Search<'_> {
-    fn take(&mut self, at: &EntryRef, by: &str, is_wanted: bool, outputs: Result<Vec<FoundValue>, Error>) {
+    fn take(&mut self, at: &EntryRef, by: &str, is_wanted: bool, outputs: Result<Vec<FoundValue>, CommandError>) {
         match outputs {
             Err(error) => self.failed = Some(error),
             Ok(outputs) if is_wanted => {
@@ -235,7 +243,7 @@ impl Search<'_> {
         let EntryRef { index, term, .. } = *at;
         self.last_state = index;
         if let Err(error) = self.finder.start(state) {
-            self.failed = Some(error);
+            self.failed = Some(error.into());
             return;
         }
         self.senders.base(state);
@@ -243,7 +251,7 @@ impl Search<'_> {
             index > Index(0) && index >= self.from && self.moments.matches_snapshot(state, index, term, self.last);
         if self.changes || is_wanted {
             let outputs = self.finder.try_all(state);
-            self.take(at, "", is_wanted, outputs);
+            self.take(at, "", is_wanted, outputs.map_err(CommandError::from));
         }
     }
 }
@@ -274,7 +282,7 @@ impl Subscriber for Search<'_> {
         let outputs = self.finder.entry(&entry, wanted || self.changes);
         if !outputs.as_ref().is_ok_and(Vec::is_empty) {
             let sender = EntrySender::of_entry(entry, self.bodies, &mut self.senders);
-            self.take(&EntryRef::of(entry.record, self.types), &sender.by, wanted, outputs);
+            self.take(&EntryRef::of(entry.record, self.types), &sender.by, wanted, outputs.map_err(CommandError::from));
         }
     }
 

@@ -2,7 +2,6 @@
 
 use clap::Args;
 use jiff::SignedDuration;
-use raftscope::error::Error;
 use raftscope::fsm::state::State;
 use raftscope::query::restarts::Collector;
 use raftscope::query::restarts::json::SCHEMA_VERSION;
@@ -11,20 +10,19 @@ use raftscope::query::restarts::plan::{
 };
 use raftscope::query::restarts::threshold::Amount;
 use raftscope::render::{Cell, Field, Format, RowWriter, Tone};
-use raftscope::replay::Purpose;
+use raftscope::run::replaying;
 use raftscope::types::JobKey;
 use serde::Serialize;
 use serde_json::json;
 
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::EvidenceSource;
-use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::output::exit::Exit;
+use crate::cli::args::source::verdict::{self, Verdict};
+use crate::cli::args::source::{EvidenceSource, ReplayRequest};
+use crate::cli::error::CommandError;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
 #[derive(Args, Debug)]
-#[command(next_help_heading = "Plan")]
 pub struct PlanFlags {
     /// Print what `nomad job restart` would do after the last entry. No cluster is contacted.
     #[arg(long, requires = "job", conflicts_with_all = ["id", "min_running", "single"])]
@@ -68,14 +66,13 @@ impl PlanFlags {
         &self,
         source: &EvidenceSource,
         selection: &Selection,
-        flags: &ReplayFlags,
         output: &Output,
         reporter: &Reporter,
-    ) -> Result<Exit, Error> {
-        let replay = source.replay(selection, Purpose::State, reporter)?;
-        let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there is no state to plan on".into()))?;
+    ) -> Result<Verdict, CommandError> {
+        let replay = source.start_replay(selection, ReplayRequest::STATE, reporter)?;
+        let mut replay = replay.ok_or_else(|| CommandError::out_of_evidence("there is no state to plan on"))?;
         let mut collector = Collector::default();
-        reporter.run(&mut replay, &mut [&mut collector])?;
+        replaying::run(&mut replay, &mut [&mut collector], reporter)?;
         let request = RestartRequest {
             job: self.key(replay.state())?,
             group: self.group.clone(),
@@ -83,7 +80,7 @@ impl PlanFlags {
             batch_wait: self.batch_wait.unwrap_or(0),
             reschedule: self.reschedule,
         };
-        let usage = |error: PlanError| Error::Usage(format!("--plan: {error}"));
+        let usage = |error: PlanError| CommandError::usage(format!("--plan: {error}"));
         let plan = plan(replay.state(), replay.reached.index, &request).map_err(usage)?;
         if let Some(why) = &plan.refused {
             reporter.warn(format!("nothing would be restarted: {why}"));
@@ -99,7 +96,7 @@ impl PlanFlags {
         } else {
             print(&plan, output, reporter)?;
         }
-        Ok(flags.judge(replay, reporter))
+        Ok(verdict::of_replay(replay, reporter))
     }
 
     fn end(&self) -> PlannedEnd {
@@ -108,7 +105,7 @@ impl PlanFlags {
     }
 
     /// The job in the given namespace, or else in the only one that has it.
-    fn key(&self, state: &State) -> Result<JobKey, Error> {
+    fn key(&self, state: &State) -> Result<JobKey, CommandError> {
         let id = self.job.as_deref().unwrap_or_default();
         let mut namespaces: Vec<&str> = match &self.namespace {
             Some(namespace) => vec![namespace],
@@ -118,7 +115,7 @@ impl PlanFlags {
         match namespaces[..] {
             [] => Ok(JobKey::new("default", id)),
             [namespace] => Ok(JobKey::new(namespace, id)),
-            _ => Err(Error::Usage(format!("--job {id}: found in {}; add --namespace", namespaces.join(", ")))),
+            _ => Err(CommandError::usage(format!("--job {id}: found in {}; add --namespace", namespaces.join(", ")))),
         }
     }
 }
@@ -134,9 +131,9 @@ struct PlanRow<'p> {
     reason: Option<&'p str>,
 }
 
-fn print(plan: &RestartPlan, output: &Output, reporter: &Reporter) -> Result<(), Error> {
+fn print(plan: &RestartPlan, output: &Output, reporter: &Reporter) -> Result<(), CommandError> {
     if output.style.format == Format::Json {
-        return output.document(&json!({"schema_version": SCHEMA_VERSION, "plan": plan}));
+        return Ok(output.document(&json!({"schema_version": SCHEMA_VERSION, "plan": plan}))?);
     }
     let fields: [Field<PlanRow<'_>>; 4] = [
         Field::text("Batch", "batch")

@@ -1,6 +1,5 @@
 //! `--live`, which reads a running cluster in place of PATH.
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -9,7 +8,6 @@ use std::time::Duration;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{ArgMatches, Args};
 use raftscope::doctor::{DoctorReport, GateVerdict, LiveChecks, QuotedOutput};
-use raftscope::error::Error;
 use raftscope::evidence::Evidence;
 use raftscope::fsm::table::TableName;
 use raftscope::query::history::SecretValues;
@@ -18,6 +16,7 @@ use raftscope::support::shell::quote;
 
 use crate::cli::args::ask;
 use crate::cli::args::selection::Selection;
+use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
 /// It stands where a path would in suggested commands.
@@ -29,7 +28,6 @@ pub const NEEDING_CLUSTER: [&str; 4] = ["address", "region", "task-logs", "wait"
 pub const BACKUP_ADVICE: &str = "take a backup with `nomad operator snapshot save backup.snap`, and give it as PATH";
 
 #[derive(Args, Debug, Default)]
-#[command(next_help_heading = "Evidence")]
 pub struct LiveFlag {
     /// Read a running cluster in place of PATH. This sends only GET requests, and takes the address, the token and the
     /// rest from NOMAD_ADDR, NOMAD_TOKEN and the other variables of the `nomad` command.
@@ -51,9 +49,8 @@ pub struct ClusterTarget(BTreeMap<&'static str, String>);
 impl ClusterTarget {
     pub fn of(matches: &ArgMatches) -> Self {
         let mut target = ClusterTarget::default();
-        let Some((_, options)) = matches.subcommand() else { return target };
         for (option, variable) in [("address", "NOMAD_ADDR"), ("region", "NOMAD_REGION")] {
-            if let Ok(Some(value)) = options.try_get_one::<String>(option)
+            if let Ok(Some(value)) = matches.try_get_one::<String>(option)
                 && !value.is_empty()
                 && std::env::var(variable).as_ref() != Ok(value)
             {
@@ -88,17 +85,10 @@ pub enum LiveNeed {
     Tables(#[cfg_attr(not(feature = "live"), expect(dead_code, reason = "nothing is read"))] Vec<TableName>),
 }
 
-/// The answer of a running cluster.
+/// What a running cluster has answered, apart from its state.
 pub struct LiveAnswer {
-    evidence: RefCell<Option<Evidence>>,
     #[cfg(feature = "live")]
     cluster: raftscope::live::LiveCluster,
-}
-
-impl LiveAnswer {
-    pub(super) fn take_evidence(&self) -> Result<Evidence, Error> {
-        self.evidence.take().ok_or_else(|| Error::Internal("the cluster's answer was replayed twice".into()))
-    }
 }
 
 /// What was read, and from which address.
@@ -140,22 +130,19 @@ pub struct GateOptions<'o> {
 }
 
 #[cfg(not(feature = "live"))]
-fn lack_of_feature() -> Error {
-    Error::Usage(format!("this raftscope was built without the feature `live`, so it has no {OPTION}"))
-}
-
-#[cfg(feature = "live")]
-fn is_unknown_name(error: &Error) -> bool {
-    match error {
-        Error::Room(cause) => cause.is::<raftscope::query::history::subject::MisspeltName>(),
-        _ => matches!(error, Error::Usage(_) | Error::OutOfEvidence(_)),
-    }
+fn lack_of_feature() -> CommandError {
+    CommandError::usage(format!("this raftscope was built without the feature `live`, so it has no {OPTION}"))
 }
 
 #[cfg(feature = "live")]
 impl LiveAnswer {
     /// Reads the cluster, and narrows the selection to the job or the namespace that was read.
-    pub(super) fn read(need: &LiveNeed, selection: &mut Selection, reporter: &Reporter) -> Result<Self, Error> {
+    pub(super) fn read(
+        need: &LiveNeed,
+        selection: &mut Selection,
+        reporter: &Reporter,
+    ) -> Result<(Evidence, Self), CommandError> {
+        use raftscope::error::Error;
         use raftscope::live::{self, LivePurpose, LiveRequest};
 
         let purpose = match need {
@@ -176,16 +163,21 @@ impl LiveAnswer {
             match live::read(&request, reporter.live_progress(), reporter) {
                 Ok((evidence, mut cluster)) if cluster.job.as_ref() == Some(job) => {
                     cluster.asked_id = name.map(str::to_lowercase);
-                    let answer = LiveAnswer { evidence: Some(evidence).into(), cluster };
+                    let answer = LiveAnswer { cluster };
                     // A problem does not list every allocation that it has affected.
                     if purpose == LivePurpose::Diagnosis {
                         answer.select_job(selection);
                     }
-                    return Ok(answer);
+                    return Ok((evidence, answer));
                 }
-                Err(error) if !is_unknown_name(&error) => return Err(error),
                 // If the job has been purged, only the lists of the whole cluster have its rows.
-                _ => {}
+                Ok(_) => {}
+                Err(error) => {
+                    let error = CommandError::from(error);
+                    if !matches!(error.cause, Error::Usage(_) | Error::OutOfEvidence(_)) {
+                        return Err(error);
+                    }
+                }
             }
         }
         let request = LiveRequest { purpose, name, namespace };
@@ -198,21 +190,21 @@ impl LiveAnswer {
         if let (None, None, Some(namespace)) = (name, namespace, &cluster.namespace) {
             selection.narrow_to_namespace(namespace);
         }
-        let answer = LiveAnswer { evidence: Some(evidence).into(), cluster };
+        let answer = LiveAnswer { cluster };
         answer.select_job(selection);
-        Ok(answer)
+        Ok((evidence, answer))
     }
 
     pub(super) fn wait_for_deploy(
         GateOptions { limit, submitted }: GateOptions<'_>,
         selection: &mut Selection,
         reporter: &Reporter,
-    ) -> Result<(Self, GateVerdict), Error> {
+    ) -> Result<(Evidence, Self, GateVerdict), CommandError> {
         use raftscope::live::{self, DeployRequest, JudgedDeploy};
 
         let Some(name) = selection.name_text() else {
-            return Err(Error::Usage(
-                "--wait needs the name of a job, as in `raftscope doctor --live --wait 10m prod/pay`".into(),
+            return Err(CommandError::usage(
+                "--wait needs the name of a job, as in `raftscope doctor --live --wait 10m prod/pay`",
             ));
         };
         let request = DeployRequest { name, namespace: selection.namespace_to_read(), limit, submitted };
@@ -220,9 +212,9 @@ impl LiveAnswer {
         if cluster.job.is_none() {
             selection.name = None;
         }
-        let answer = LiveAnswer { evidence: Some(evidence).into(), cluster };
+        let answer = LiveAnswer { cluster };
         answer.select_job(selection);
-        Ok((answer, verdict))
+        Ok((evidence, answer, verdict))
     }
 
     /// Replaces the name that was typed with the whole name of the job that was read.
@@ -251,7 +243,7 @@ impl LiveAnswer {
         replay: &Replay,
         secret_values: SecretValues,
         reporter: &Reporter,
-    ) -> Result<Option<EarlierFailure>, Error> {
+    ) -> Result<Option<EarlierFailure>, CommandError> {
         let earlier = self.cluster.quote_output(report, replay, secret_values, reporter)?;
         Ok(earlier.map(|own| EarlierFailure { job: own.job, output: own.output, next: own.next }))
     }
@@ -259,7 +251,7 @@ impl LiveAnswer {
 
 #[cfg(not(feature = "live"))]
 impl LiveAnswer {
-    pub(super) fn read(_: &LiveNeed, _: &mut Selection, _: &Reporter) -> Result<Self, Error> {
+    pub(super) fn read(_: &LiveNeed, _: &mut Selection, _: &Reporter) -> Result<(Evidence, Self), CommandError> {
         Err(lack_of_feature())
     }
 
@@ -267,7 +259,7 @@ impl LiveAnswer {
         _: GateOptions<'_>,
         _: &mut Selection,
         _: &Reporter,
-    ) -> Result<(Self, GateVerdict), Error> {
+    ) -> Result<(Evidence, Self, GateVerdict), CommandError> {
         Err(lack_of_feature())
     }
 
@@ -285,18 +277,18 @@ impl LiveAnswer {
         _: &Replay,
         _: SecretValues,
         _: &Reporter,
-    ) -> Result<Option<EarlierFailure>, Error> {
+    ) -> Result<Option<EarlierFailure>, CommandError> {
         Ok(None)
     }
 }
 
-/// Returns the error for operands that are more than a name.
-pub(super) fn misplaced_path(matches: &ArgMatches) -> Option<String> {
+/// Refuses operands that are more than a name.
+pub(super) fn refuse_path(matches: &ArgMatches) -> Result<(), CommandError> {
     let operands = ["operands", "paths"].into_iter().filter_map(|id| matches.try_get_many::<PathBuf>(id).ok()?);
     match operands.flatten().collect::<Vec<_>>().as_slice() {
-        [] => None,
-        [name] if !ask::is_spelled_as_path(name) && !is_url(&name.to_string_lossy()) => None,
-        _ => Some(format!("{OPTION} takes the place of PATH; give at most a name")),
+        [] => Ok(()),
+        [name] if !ask::is_spelled_as_path(name) && !is_url(&name.to_string_lossy()) => Ok(()),
+        _ => Err(CommandError::usage(format!("{OPTION} takes the place of PATH; give at most a name"))),
     }
 }
 

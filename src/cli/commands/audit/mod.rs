@@ -8,14 +8,17 @@ use std::path::PathBuf;
 use jiff::Timestamp;
 use raftscope::error::Error;
 use raftscope::render::Format;
-use raftscope::replay::{self, Purpose};
+use raftscope::replay::{self, Purpose, StartOptions};
 use raftscope::run::auditor::{AuditAnswer, AuditRequest, AuditSource, OtherCopies, audit};
 use raftscope::support::shell::quote;
 
+use crate::cli::args::invocation::Invocation;
+use crate::cli::args::invocation::OptionId;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::source::live::LiveNeed;
-use crate::cli::args::source::options::CommandLine;
-use crate::cli::args::source::{EvidenceSource, SourceRequest, ledger};
+use crate::cli::args::source::verdict::Verdict;
+use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest, ledger};
+use crate::cli::error::CommandError;
 use crate::cli::legacy::preview::ReconcilePreview;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
@@ -36,22 +39,22 @@ struct AuditOutcome {
 }
 
 impl AuditCommand {
-    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         self.selection.add_namespace(&self.namespace);
-        let request = SourceRequest::new(line, &self.replay, &self.paths, OperandForm::JobAndServers);
+        let request = SourceRequest::new(invocation, &self.replay, &self.paths, OperandForm::JobAndServers);
         let source = request.or_cluster(&self.live, LiveNeed::Counts).resolve(&mut self.selection, reporter)?;
         self.run_on(&source, reporter)
     }
 
-    pub fn run_on(self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run_on(self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, CommandError> {
         if self.selection.filter.needs_status() {
             reporter.note(
                 "status= matches the status that the guilty entry gave a child, and not a job's present status; \
                  `raftscope timeline` filters by that",
             );
         }
-        if !source.line().has("metrics-listen") {
-            source.line().warn_of_unused(&["metrics-limit"], "without --metrics-listen", reporter);
+        if !source.invocation().has(OptionId::MetricsListen) {
+            source.invocation().warn_of_unused(&[OptionId::MetricsLimit], "without --metrics-listen", reporter);
         }
         if self.follow {
             return self.follow(source, reporter);
@@ -61,11 +64,12 @@ impl AuditCommand {
 
         let AuditOutcome { mut answer, preview } = self.ask(source, reporter)?;
         self.old.use_baselines(&answer, &self.selection, self.fail_on, reporter)?;
-        let exit = source.exit(answer.report().verdict);
+        let verdict = answer.report().verdict;
+        let passes = source.passes(verdict);
 
         self.warn_of_omissions(answer.scoped_verdict(), reporter);
         self.apply_limit(&mut answer, reporter);
-        let is_silent = reporter.is_quiet() && is_text && exit == Exit::Success && preview.is_none();
+        let is_silent = reporter.is_quiet() && is_text && passes && preview.is_none();
         if is_silent {
             for warning in answer.faults_between_runs() {
                 reporter.warn_always(&warning);
@@ -76,18 +80,18 @@ impl AuditCommand {
         if let Some(warning) = answer.stalled_log(Timestamp::now()) {
             reporter.warn_always(&warning);
         }
-        if reporter.is_quiet() && exit == Exit::Success {
+        if reporter.is_quiet() && passes {
             // A quiet success drops its warnings, but must not hide what it has assumed or left out of a log in JSON.
             for sentence in answer.scoped_verdict().json_limits() {
                 reporter.immediate().warn(sentence);
             }
         }
         self.mark_reported(&answer, &self.ledger_reporter(reporter))?;
-        Ok(if self.exit_zero { Exit::Success } else { exit })
+        Ok(source.exit(if self.exit_zero { Verdict::Clean } else { verdict }))
     }
 
     /// Opens the evidence, and has the library audit it.
-    fn ask(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<AuditOutcome, Error> {
+    fn ask(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<AuditOutcome, CommandError> {
         if let Some(file) = source.ledger() {
             let answer = match ledger::asked_counts(file, &self.selection, &self.replay, reporter)? {
                 Some(counts) => audit(AuditSource::Ledger(&counts), &self.request(), reporter)?,
@@ -99,7 +103,9 @@ impl AuditCommand {
         let plan = &self.replay.plan(&self.selection, Purpose::History)?;
         let request =
             AuditRequest { copies: (paths.len() > 1).then_some(OtherCopies { paths, plan }), ..self.request() };
-        let replay = source.start_replay(&self.selection, plan, request.start_options(), reporter);
+        let StartOptions { lookback, infers_lazily, .. } = request.start_options();
+        let replay_request = ReplayRequest { lookback, infers_lazily, ..ReplayRequest::HISTORY };
+        let replay = source.start_replay(&self.selection, replay_request, reporter);
         let Some(mut replay) = replay.map_err(|error| suggest_state(error, paths))? else {
             return Ok(AuditOutcome { answer: AuditAnswer::of_nothing(source.path())?, preview: None });
         };
@@ -118,16 +124,16 @@ impl AuditCommand {
 }
 
 /// Adds the command that works to the error of several paths, if one of them is a state that answers by itself.
-fn suggest_state(error: Error, paths: &[PathBuf]) -> Error {
+fn suggest_state(error: CommandError, paths: &[PathBuf]) -> CommandError {
     let is_state = |path: &&PathBuf| {
         replay::open(path).is_ok_and(|evidence| evidence.log.bounds().is_none() && !evidence.snapshots.is_empty())
     };
-    if let Error::OutOfEvidence(text) = &error
+    if matches!(error.cause, Error::OutOfEvidence(_))
         && paths.len() > 1
         && let Some(state) = paths.iter().find(is_state)
     {
         let command = format!("raftscope audit {}", quote(&state.to_string_lossy()));
-        return Error::OutOfEvidence(format!("{text}; to check the state alone, run `{command}`"));
+        return error.with_hint(format!("to check the state alone, run `{command}`"));
     }
     error
 }

@@ -20,7 +20,6 @@ use raftscope::error::Error;
 use raftscope::query::filter::Filter;
 use raftscope::render::Format;
 use raftscope::render::metrics::{self, Observation};
-use raftscope::replay::Purpose;
 use raftscope::run::auditor::AuditRequest;
 use raftscope::run::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, UnmatchedId, diagnose};
 use raftscope::types::Index;
@@ -28,12 +27,15 @@ use serde::Serialize;
 
 use super::follow::metrics::MetricsFlags;
 use crate::cli::args::ask::AskFlags;
+use crate::cli::args::invocation::Invocation;
+use crate::cli::args::invocation::OptionId;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::{EarlierFailure, GateOptions, LiveAnswer, LiveFlag, LiveNeed, LiveOrigin};
-use crate::cli::args::source::options::CommandLine;
-use crate::cli::args::source::{EvidenceSource, SourceRequest};
+use crate::cli::args::source::verdict::Verdict;
+use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest};
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::{Output, formats_and_metrics};
 use crate::cli::output::terminal::Reporter;
@@ -107,15 +109,15 @@ fn time_limit(text: &str) -> Result<Duration, &'static str> {
 }
 
 impl DoctorCommand {
-    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         self.selection.filter.take_objects();
         self.selection.takes_ids = !self.follow;
         self.selection.add_options(&self.ask);
         let request =
-            SourceRequest::new(line, &self.replay, &self.ask.operands, OperandForm::Name).without_origin_note();
+            SourceRequest::new(invocation, &self.replay, &self.ask.operands, OperandForm::Name).without_origin_note();
         let source = if let Some(limit) = self.wait {
             if self.output.wants_metrics {
-                return Err(Error::Usage("--wait cannot print metrics; leave out --format prometheus".into()));
+                return Err(CommandError::usage("--wait cannot print metrics; leave out --format prometheus"));
             }
             let options = GateOptions { limit, submitted: self.submitted.as_deref() };
             let (source, verdict) = request.wait_for_deploy(options, &mut self.selection, reporter)?;
@@ -133,17 +135,13 @@ impl DoctorCommand {
         if let Some(ledger) = source.ledger() {
             let span = &crate::cli::args::source::ledger::asked_span(ledger, &self.selection, &self.replay, reporter)?;
             let stored = DiagnosisSource::Ledger { ledger, span, has_ended_too: self.all };
-            return self.print(
-                diagnose(stored, &self.question(&source), reporter)?,
-                LiveDetails::default(),
-                &source,
-                reporter,
-            );
+            let diagnosis = diagnose(stored, &self.question(&source), reporter)?;
+            return Ok(source.exit(self.print(diagnosis, LiveDetails::default(), reporter)?));
         }
         let mut live = LiveDetails { origin: source.cluster().and_then(LiveAnswer::origin), earlier_failure: None };
-        let replay = source.replay(&self.selection, Purpose::History, reporter);
+        let replay = source.start_replay(&self.selection, ReplayRequest::HISTORY, reporter);
         let Some(mut replay) = replay.inspect_err(|_| live.note_origin(reporter))? else {
-            return self.print(self.without_evidence(path), live, &source, reporter);
+            return Ok(source.exit(self.print(self.without_evidence(path), live, reporter)?));
         };
         let everything = Filter::default();
         let request = AuditRequest::new(&everything, &self.selection.types);
@@ -169,24 +167,32 @@ impl DoctorCommand {
             reporter
                 .note(format!("most problems that ended before entry {} are not listed{hint}", replay.base.index()));
         }
-        let exit = self.print(diagnosis, live, &source, reporter);
-        if self.output.style.format == Format::Table && matches!(exit, Ok(Exit::Findings)) {
+        let verdict = self.print(diagnosis, live, reporter);
+        if self.output.style.format == Format::Table && matches!(verdict, Ok(Verdict::Findings)) {
             crate::cli::args::source::pipe::explain_suggestions(path, reporter);
         }
         // To free a large state takes a while, and the program ends now.
         std::mem::forget(replay);
-        exit
+        Ok(source.exit(verdict?))
     }
 
     fn warn_of_unused_options(&self, source: &EvidenceSource, reporter: &Reporter) {
-        let line = source.line();
+        let invocation = source.invocation();
         if self.output.wants_metrics {
-            line.warn_of_unused(&["all", "task-logs"], "with --format prometheus", reporter);
+            invocation.warn_of_unused(&[OptionId::All, OptionId::TaskLogs], "with --format prometheus", reporter);
         }
-        if !self.output.wants_metrics && !line.has("metrics-listen") {
-            line.warn_of_unused(&["metrics-limit"], "without --format prometheus or --metrics-listen", reporter);
+        if !self.output.wants_metrics && !invocation.has(OptionId::MetricsListen) {
+            invocation.warn_of_unused(
+                &[OptionId::MetricsLimit],
+                "without --format prometheus or --metrics-listen",
+                reporter,
+            );
         } else if source.ledger().is_none() {
-            line.warn_of_unused(&["unsafe-show-secrets"], "with metrics, which never hold a secret", reporter);
+            invocation.warn_of_unused(
+                &[OptionId::UnsafeShowSecrets],
+                "with metrics, which never hold a secret",
+                reporter,
+            );
         }
     }
 
@@ -223,19 +229,18 @@ impl DoctorCommand {
     }
 
     /// The metrics carry the verdict. A failure would keep cron from publishing them just when they matter.
-    fn print_metrics(&self, observation: &Observation) -> Result<Exit, Error> {
+    fn print_metrics(&self, observation: &Observation) -> Result<Verdict, CommandError> {
         let limit = self.metrics.limit().min(self.selection.max_rows());
         self.output.ready_text(&metrics::text(observation, limit)?)?;
-        Ok(Exit::Success)
+        Ok(Verdict::Clean)
     }
 
     fn print(
         &self,
         diagnosis: ClusterDiagnosis,
         live: LiveDetails<'_>,
-        source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<Exit, Error> {
+    ) -> Result<Verdict, CommandError> {
         let id = self.selection.id.get();
         if let Some(id) = id.filter(|_| diagnosis.unmatched_id == Some(UnmatchedId::Unknown)) {
             live.note_origin(reporter);
@@ -252,12 +257,11 @@ impl DoctorCommand {
             return self.print_metrics(observation);
         }
         let listing = ProblemListing { all: self.all || id.is_some(), limit: self.selection.limit, live };
-        let verdict = match (listing.print(diagnosis, &self.output, reporter), &self.gate) {
+        match (listing.print(diagnosis, &self.output, reporter), &self.gate) {
             // `halt` in a jq expression must not turn a failed deploy into a success.
-            (Err(Error::Halt(0)), Some(gate)) => verdict_of(gate),
-            (printed, _) => printed?,
-        };
-        Ok(source.exit(verdict))
+            (Err(CommandError { cause: Error::Halt(0), .. }), Some(gate)) => Ok(verdict_of(gate)),
+            (printed, _) => printed,
+        }
     }
 }
 
@@ -308,7 +312,7 @@ impl ProblemListing<'_> {
         diagnosis: ClusterDiagnosis,
         output: &Output,
         reporter: &Reporter,
-    ) -> Result<AuditVerdict, Error> {
+    ) -> Result<AuditVerdict, CommandError> {
         let ClusterDiagnosis { mut report, unlisted, since, unmatched_id, .. } = diagnosis;
         if let Some(UnmatchedId::PageOf(object)) = unmatched_id {
             reporter.warn(format!("that page is named after {object}, but the evidence shows no problem of it"));

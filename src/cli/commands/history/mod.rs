@@ -7,7 +7,6 @@ mod follow;
 mod lines;
 
 use clap::Args;
-use raftscope::error::Error;
 use raftscope::ledger::LedgerFile;
 use raftscope::query::history::subject::{self, Haystack, Subject};
 use raftscope::query::history::{ActHistory, ActValidity, OperationList, Wanted};
@@ -18,14 +17,16 @@ use raftscope::types::Index;
 
 use crate::cli::args::ask::{ActFilterFlag, AskFlags};
 use crate::cli::args::flags::TypeNames;
+use crate::cli::args::invocation::Invocation;
 use crate::cli::args::range::RangeFlags;
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::SourceRequest;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::ledger::{committed, judge, unless_in_gap};
 use crate::cli::args::source::live::LiveFlag;
-use crate::cli::args::source::live_past::PastQuestion;
-use crate::cli::args::source::options::CommandLine;
+use crate::cli::args::source::live_past::{PastQuestion, judge_past};
+use crate::cli::args::source::verdict::{self, Verdict};
+use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest};
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
@@ -73,23 +74,29 @@ pub struct HistoryCommand {
 }
 
 impl HistoryCommand {
-    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         self.selection =
             Selection::for_history(self.filter_flag.parse(&self.types.0)?, self.range.get(), &self.types.0);
         self.selection.add_options(&self.ask);
         let operands = &self.ask.operands;
         let question = if operands.is_empty() { PastQuestion::ClusterHistory } else { PastQuestion::ObjectHistory };
-        let request = SourceRequest::new(line, &self.replay, operands, self.follow.operand_form(operands));
+        let request = SourceRequest::new(invocation, &self.replay, operands, self.follow.operand_form(operands));
         let source = request.or_cluster(&self.live, question.need()).resolve(&mut self.selection, reporter)?;
         if self.follow.is_set {
             return self.follow(source.path(), reporter);
         }
+        let verdict = self.answer(&source, reporter)?;
+        Ok(source.exit(verdict))
+    }
+
+    /// Prints the answer, and returns its verdict.
+    fn answer(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Verdict, CommandError> {
         if let Some(ledger) = source.ledger() {
             return self.of_ledger(ledger, reporter);
         }
-        let Some(mut replay) = source.replay_whole_log(&self.selection, reporter)? else {
+        let Some(mut replay) = source.start_replay(&self.selection, ReplayRequest::WHOLE_LOG, reporter)? else {
             self.lines(Wanted::default()).finish()?;
-            return Ok(source.exit_without_entries(Exit::Success, reporter));
+            return Ok(source.verdict_without_entries(Verdict::Clean, reporter));
         };
         let wanted = self.wanted_in_log(&replay)?;
         let subject = wanted.subject.clone();
@@ -107,9 +114,9 @@ impl HistoryCommand {
             reporter.note(format!("there is no such event{hint}"));
         }
         if source.is_cluster() {
-            return Ok(self.replay.judge_past(replay, subject.as_ref(), reporter));
+            return Ok(judge_past(replay, subject.as_ref(), reporter));
         }
-        Ok(self.replay.judge(replay, reporter))
+        Ok(verdict::of_replay(replay, reporter))
     }
 
     /// `--namespace` narrows the acts of the cluster or of a token. For any other subject, it only helps to find it.
@@ -131,7 +138,7 @@ impl HistoryCommand {
         lines
     }
 
-    fn wanted_in_log(&self, replay: &Replay) -> Result<Wanted, Error> {
+    fn wanted_in_log(&self, replay: &Replay) -> Result<Wanted, CommandError> {
         let selection = &self.selection;
         let subject =
             selection.name_text().map(|name| subject::find(name, selection.namespace(), Haystack::Log(replay)));
@@ -139,7 +146,7 @@ impl HistoryCommand {
         Ok(self.wanted(subject.transpose()?, token.transpose()?))
     }
 
-    fn wanted_in_ledger(&self, ledger: &LedgerFile) -> Result<Wanted, Error> {
+    fn wanted_in_ledger(&self, ledger: &LedgerFile) -> Result<Wanted, CommandError> {
         let subject = self.selection.name_text().map(|name| ledger.find(name, self.selection.namespace()));
         let token = self.selection.token().map(|token| ledger.find_token(token));
         Ok(self.wanted(subject.transpose()?, token.transpose()?))
@@ -150,13 +157,13 @@ impl HistoryCommand {
     }
 
     /// A ledger has what people did and the lives of jobs, for as long as it was kept.
-    fn of_ledger(&self, ledger: &LedgerFile, reporter: &Reporter) -> Result<Exit, Error> {
+    fn of_ledger(&self, ledger: &LedgerFile, reporter: &Reporter) -> Result<Verdict, CommandError> {
         let span = ledger.event_span(&committed(ledger, self.selection.range, &self.replay, reporter)?, reporter)?;
         if let Some(warning) = ledger.unrecorded_events()? {
             reporter.warn(warning);
             if ledger.first_event()?.is_none() {
                 self.lines(Wanted::default()).finish()?;
-                return Ok(judge(&span, &self.replay, reporter));
+                return Ok(judge(&span, reporter));
             }
         }
         let wanted =
@@ -181,6 +188,6 @@ impl HistoryCommand {
         })?;
         lines.print_operations(Index(u64::MAX), &namesakes)?;
         lines.finish()?;
-        Ok(judge(&span, &self.replay, reporter))
+        Ok(judge(&span, reporter))
     }
 }

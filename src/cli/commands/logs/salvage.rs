@@ -2,19 +2,20 @@
 
 use std::ops::ControlFlow;
 
-use raftscope::error::Error;
 use raftscope::evidence::salvage::Carver;
 use raftscope::evidence::{self, Evidence, Log};
+use raftscope::run::input::{NOTHING_TO_CARVE, OVERTAKEN};
 use raftscope::types::{Index, IndexSpan};
 
 use super::replayed::ListedLog;
 use super::row::SalvageMark;
 use super::{LogsCommand, Pass, columns};
 use crate::cli::args::source::EvidenceSource;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
-pub(super) fn print(command: &LogsCommand, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
+pub(super) fn print(command: &LogsCommand, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, CommandError> {
     let (evidence, carver) = source.open_to_carve(reporter)?;
     let (live, carved) = ranges(command, &evidence, reporter)?;
     let mut listed = ListedLog::new(command, evidence, reporter)?;
@@ -41,15 +42,12 @@ pub(super) fn print(command: &LogsCommand, source: &EvidenceSource, reporter: &R
     pass.end()
 }
 
-/// What is said where there is nothing to carve in.
-pub const NOTHING_TO_CARVE: &str = "--salvage carves a raft.db or the segments of a write-ahead log, and this log is in neither; name the raft.db itself to carve it";
-
-/// What is said where carving cannot be relied on.
-pub const OVERTAKEN: &str =
-    "a server wrote to the file meanwhile: carved entries may be new ones of its log; carve a copy";
-
 /// Which indexes are asked for, of the log and of what is carved.
-fn ranges(command: &LogsCommand, evidence: &Evidence, reporter: &Reporter) -> Result<(IndexSpan, IndexSpan), Error> {
+fn ranges(
+    command: &LogsCommand,
+    evidence: &Evidence,
+    reporter: &Reporter,
+) -> Result<(IndexSpan, IndexSpan), CommandError> {
     let plain = command.selection.range.plain();
     let Some((first, last)) = evidence.log.bounds() else {
         match evidence::check_empty(&*evidence.log, &evidence.window.path) {
@@ -57,7 +55,7 @@ fn ranges(command: &LogsCommand, evidence: &Evidence, reporter: &Reporter) -> Re
             Err(error) => reporter.warn(error.to_string()),
         }
         let words = "without a log there is no last entry and no clock to count from; name plain indexes";
-        return Ok((None, Some(plain.ok_or_else(|| Error::OutOfEvidence(words.into()))?)));
+        return Ok((None, Some(plain.ok_or_else(|| CommandError::out_of_evidence(words))?)));
     };
     if let Some((from, to)) = plain {
         let from = from.max(first);
@@ -68,7 +66,7 @@ fn ranges(command: &LogsCommand, evidence: &Evidence, reporter: &Reporter) -> Re
     Ok((range, range))
 }
 
-fn carve(pass: &mut Pass<'_>, carver: &Carver, log: &dyn Log, (from, to): (Index, Index)) -> Result<(), Error> {
+fn carve(pass: &mut Pass<'_>, carver: &Carver, log: &dyn Log, (from, to): (Index, Index)) -> Result<(), CommandError> {
     let before = pass.printed;
     if from <= to && !pass.is_done() {
         carver.carve(log, from..=to, &mut |carved| {

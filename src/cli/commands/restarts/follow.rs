@@ -1,6 +1,5 @@
 //! `restarts --follow`: the steps of restarts as they happen.
 
-use raftscope::error::Error;
 use raftscope::query::restarts::listing::{ListedRestart, RestartLister};
 use raftscope::query::restarts::story::RestartStep;
 use raftscope::render::Format;
@@ -12,8 +11,10 @@ use serde::Serialize;
 
 use super::{RestartsCommand, alloc, pick};
 use crate::cli::args::source::EvidenceSource;
+use crate::cli::args::source::verdict;
 use crate::cli::commands::audit;
 use crate::cli::commands::follow;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
@@ -28,7 +29,7 @@ struct StepLine<'l> {
 
 impl RestartsCommand {
     /// Ends with a signal, or with the restart that `--id` names.
-    pub(super) fn follow(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
+    pub(super) fn follow(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, CommandError> {
         follow::check_format(&self.output, "steps")?;
         let flags = &self.replay;
         let range = self.selection.range;
@@ -50,7 +51,7 @@ impl RestartsCommand {
                 if let Some(id) = &mut id {
                     if self.print_one(pick(&found, id)?, id, &mut feed, replay.range.1, reporter)? {
                         // The follower has warned already.
-                        return Ok(flags.judge(replay, &reporter.muted()));
+                        return Ok(source.exit(verdict::of_replay(replay, &reporter.muted())));
                     }
                 } else {
                     found.restarts.extend(found.singles.into_iter().filter(|_| self.single));
@@ -62,13 +63,18 @@ impl RestartsCommand {
         Ok(following.exit())
     }
 
-    fn follow_altered(&self, source: &EvidenceSource, mut id: String, reporter: &Reporter) -> Result<Exit, Error> {
+    fn follow_altered(
+        &self,
+        source: &EvidenceSource,
+        mut id: String,
+        reporter: &Reporter,
+    ) -> Result<Exit, CommandError> {
         let mut feed = StepFeed::default();
         let quiet = reporter.quieter();
         audit::follow::on_each_change(audit::follow::INTERVAL, source.paths(), reporter, |[before, _]| {
             let (restart, _, replay) = self.find_one(source, &id, if before.is_none() { reporter } else { &quiet })?;
             let has_ended = self.print_one(restart, &mut id, &mut feed, replay.range.1, reporter)?;
-            Ok(has_ended.then(|| self.replay.judge(replay, reporter)))
+            Ok(if has_ended { Some(source.exit(verdict::of_replay(replay, reporter))) } else { None })
         })
     }
 
@@ -80,7 +86,7 @@ impl RestartsCommand {
         feed: &mut StepFeed,
         now: Index,
         reporter: &Reporter,
-    ) -> Result<bool, Error> {
+    ) -> Result<bool, CommandError> {
         let restart = &listed.restart;
         // Another one may begin like it later.
         id.clone_from(&restart.id);
@@ -91,21 +97,21 @@ impl RestartsCommand {
         Ok(!restart.goes_on())
     }
 
-    fn print_new(&self, restarts: &[ListedRestart], feed: &mut StepFeed, now: Index) -> Result<(), Error> {
+    fn print_new(&self, restarts: &[ListedRestart], feed: &mut StepFeed, now: Index) -> Result<(), CommandError> {
         feed.news(restarts, now).iter().try_for_each(|(restart, step)| {
             self.print_step(&StepLine { restart: self.id.is_none().then_some(&restart.id), step })
         })
     }
 
-    fn print_step(&self, line: &StepLine<'_>) -> Result<(), Error> {
+    fn print_step(&self, line: &StepLine<'_>) -> Result<(), CommandError> {
         if self.output.style.format != Format::Table {
-            return self.output.document(line);
+            return Ok(self.output.document(line)?);
         }
         let step = line.step;
         let restart = line.restart.map(|id| format!("{id}  ")).unwrap_or_default();
         let batch = step.batch.map(|batch| format!("batch {batch}")).unwrap_or_default();
         let time = step.time.as_deref().unwrap_or_default();
         let text = format!("{:>7}  {time:<30}  {restart}{batch:<8}  {:<8}  {}", step.index, alloc(step), step.what);
-        self.output.ready_text(&format!("{}\n", visible(&text)))
+        Ok(self.output.ready_text(&format!("{}\n", visible(&text)))?)
     }
 }

@@ -13,7 +13,6 @@ use raftscope::cluster::words::times::TimeStyle;
 use raftscope::entry::json_text;
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::entry::redact::holds_marker;
-use raftscope::error::Error;
 use raftscope::fsm::state::fold;
 use raftscope::fsm::table::TableName;
 use raftscope::ledger::LedgerFile;
@@ -25,16 +24,20 @@ use raftscope::query::questions::spec::{
 use raftscope::replay::Replay;
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::rows::LogBodies;
+use raftscope::run::replaying;
 use raftscope::types::JobKey;
 
 use crate::cli::args::ask::NamespaceFlag;
+use crate::cli::args::invocation::Invocation;
+use crate::cli::args::invocation::OptionId;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::LiveFlag;
 use crate::cli::args::source::live_past::PastQuestion;
-use crate::cli::args::source::options::CommandLine;
-use crate::cli::args::source::{EvidenceSource, SourceRequest};
+use crate::cli::args::source::verdict::{self, Verdict};
+use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest};
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 use tags::VersionTags;
@@ -109,7 +112,7 @@ enum SpecFormat {
 }
 
 impl SpecCommand {
-    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         let range = Range { since: None, until: self.until };
         self.selection = Selection::for_history(Filter::default(), range, &MessageTypes::new());
         self.selection.add_namespace(&self.namespace);
@@ -118,27 +121,33 @@ impl SpecCommand {
         }
         let form = if self.all { OperandForm::Path } else { OperandForm::RequiredJob };
         let need = PastQuestion::Specification.need();
-        let request = SourceRequest::new(line, &self.replay, &self.operands, form);
+        let request = SourceRequest::new(invocation, &self.replay, &self.operands, form);
         let source = request.or_cluster(&self.live, need).resolve(&mut self.selection, reporter)?;
+        let verdict = self.answer(&source, reporter)?;
+        Ok(source.exit(verdict))
+    }
+
+    /// Prints the answer, and returns its verdict.
+    fn answer(&mut self, source: &EvidenceSource, reporter: &Reporter) -> Result<Verdict, CommandError> {
         if self.all
             && let Some(folder) = &self.output
         {
-            return self.write_all(folder, &source, reporter);
+            return self.write_all(folder, source, reporter);
         }
-        line.warn_of_unused(&["output"], "without --all", reporter);
+        source.invocation().warn_of_unused(&[OptionId::Output], "without --all", reporter);
         self.version = self.number_or_tag.as_ref().and_then(|text| text.parse().ok());
         let tag = self.number_or_tag.clone().filter(|_| self.version.is_none());
         let name = self.selection.name_text().unwrap_or_default().to_owned();
         if let Some(ledger) = source.ledger() {
             if tag.is_some() {
                 let text = "--version: a ledger needs the number; `raftscope history` shows which version was tagged";
-                return Err(Error::Usage(text.into()));
+                return Err(CommandError::usage(text));
             }
-            return self.of_ledger(&name, ledger, &source, reporter);
+            return self.of_ledger(&name, ledger, source, reporter);
         }
-        let replay = source.replay_whole_log(&self.selection, reporter)?;
-        let replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
-        self.print_from(&name, tag, replay, &source, reporter)
+        let replay = source.start_replay(&self.selection, ReplayRequest::WHOLE_LOG, reporter)?;
+        let replay = replay.ok_or_else(|| CommandError::out_of_evidence("the log is empty"))?;
+        self.print_from(&name, tag, replay, source, reporter)
     }
 
     fn print_from(
@@ -148,7 +157,7 @@ impl SpecCommand {
         mut replay: Replay,
         source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<Exit, Error> {
+    ) -> Result<Verdict, CommandError> {
         // The base and the entries up to it tell more about an earlier version, such as its number.
         let until = Some(replay.range.1).filter(|until| *until < replay.base.index());
         replay.range.1 = replay.range.1.max(replay.base.index());
@@ -159,7 +168,7 @@ impl SpecCommand {
         let mut keeper = SpecKeeper::new(key.clone());
         let unproven = UnprovenEntries::of(&key, &replay);
         let mut tags = VersionTags::new(key.clone());
-        reporter.run(&mut replay, &mut [&mut keeper, &mut tags])?;
+        replaying::run(&mut replay, &mut [&mut keeper, &mut tags], reporter)?;
         if let Some(tag) = tag {
             self.version = Some(tags.version(&tag)?);
         }
@@ -169,7 +178,7 @@ impl SpecCommand {
             crate::cli::args::source::partial::require_tables(replay.state(), &[TableName::JobVersions], "spec")?;
         }
         let is_current = replay.state().coverage().is_none_or(|coverage| coverage.stale.is_none());
-        let exit = self.replay.judge_tables(replay, is_current, reporter);
+        let of_evidence = verdict::with_checked_tables(replay, is_current, reporter);
         let found = found.ok_or_else(|| self.not_found(&key))?;
         self.print(&key, &found.spec, found.version.map(|_| found.spec.version), source, reporter)?;
         for caveat in &found.caveats {
@@ -187,7 +196,7 @@ impl SpecCommand {
                 .caveats
                 .iter()
                 .any(|caveat| matches!(caveat, SpecCaveat::BeforeGap(_) | SpecCaveat::PreservedUnknown));
-        Ok(if is_unsure && !self.replay.allow_incomplete { Exit::Incomplete } else { exit })
+        Ok(if is_unsure { Verdict::Inconclusive } else { of_evidence })
     }
 
     fn of_ledger(
@@ -196,7 +205,7 @@ impl SpecCommand {
         ledger: &LedgerFile,
         source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<Exit, Error> {
+    ) -> Result<Verdict, CommandError> {
         if let Some(warning) = ledger.unrecorded_specs()? {
             reporter.warn(warning);
         }
@@ -205,7 +214,7 @@ impl SpecCommand {
             reporter,
         )?;
         let missing = |error| crate::cli::args::source::ledger::unless_in_gap(error, &span, &self.replay, reporter);
-        let key = ledger.find_job(name, self.selection.namespace()).map_err(missing)?;
+        let key = ledger.find_job(name, self.selection.namespace()).map_err(|error| missing(error.into()))?;
         let (_, mut until) = span.entries.unwrap_or_default();
         let (spec, unproven) = loop {
             let spec = ledger.spec(&key, self.version, until)?.ok_or_else(|| missing(self.not_found(&key)))?;
@@ -218,20 +227,20 @@ impl SpecCommand {
         self.print(&key, &spec, Some(spec.version).filter(|version| *version != u64::MAX), source, reporter)?;
         let doubts = ledger.spec_doubts(&key, &span)?;
         span.gaps = doubts.gaps;
-        let exit = crate::cli::args::source::ledger::judge(&span, &self.replay, reporter);
+        let of_evidence = crate::cli::args::source::ledger::judge(&span, reporter);
         if let Some(at) = unproven {
             reporter.warn(format!("entry {at} is unproven: the cluster may not have committed it"));
-            return Ok(if self.replay.allow_incomplete { exit } else { Exit::Incomplete });
+            return Ok(Verdict::Inconclusive);
         }
-        let Some(at) = doubts.unkept.filter(|_| self.version.is_none()) else { return Ok(exit) };
+        let Some(at) = doubts.unkept.filter(|_| self.version.is_none()) else { return Ok(of_evidence) };
         reporter.warn(format!("entry {at} changed {key} again, and no run with --keep-specs saved that version"));
-        Ok(if self.replay.allow_incomplete { exit } else { Exit::Incomplete })
+        Ok(Verdict::Inconclusive)
     }
 
-    fn not_found(&self, key: &JobKey) -> Error {
+    fn not_found(&self, key: &JobKey) -> CommandError {
         let what = self.version.map_or("specification".to_owned(), |n| format!("version {n}"));
         let when = self.until.map(|until| format!(" as of {until}")).unwrap_or_default();
-        Error::Usage(format!("there is no {what} of job {key} here{when}"))
+        CommandError::usage(format!("there is no {what} of job {key} here{when}"))
     }
 
     fn print(
@@ -241,7 +250,7 @@ impl SpecCommand {
         version: Option<u64>,
         source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<(), Error> {
+    ) -> Result<(), CommandError> {
         let text = self.text(spec, version, source, reporter)?;
         crate::cli::print(&text)?;
         if holds_marker(&String::from_utf8_lossy(&text)) {
@@ -267,7 +276,7 @@ impl SpecCommand {
         version: Option<u64>,
         source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<Vec<u8>, Error> {
+    ) -> Result<Vec<u8>, CommandError> {
         if self.json || self.format == Some(SpecFormat::Json) {
             return Ok(json(spec, reporter));
         }
@@ -293,7 +302,7 @@ impl SpecCommand {
                 reporter.warn(doubt);
                 Ok(file.source.clone().into())
             }
-            (None, Some(doubt)) if wants_file => Err(Error::Usage(format!("{doubt}; use --json instead"))),
+            (None, Some(doubt)) if wants_file => Err(CommandError::usage(format!("{doubt}; use --json instead"))),
             (file, doubt) => {
                 let hint = if file.is_some() { "; --hcl prints it" } else { "" };
                 reporter.note(format!("{}{hint}; this is JSON for `nomad job run -json`", doubt.unwrap_or_default()));
@@ -304,14 +313,14 @@ impl SpecCommand {
 }
 
 /// Fails if a cluster has shown the job only in its list of jobs, which would pass for a specification without groups.
-fn require_specification(job: &JobKey, replay: &Replay) -> Result<(), Error> {
+fn require_specification(job: &JobKey, replay: &Replay) -> Result<(), CommandError> {
     let state = replay.state();
     if !state.versions(&fold(job)).is_empty() {
         return Ok(());
     }
     let right = state.coverage().and_then(|coverage| coverage.of(TableName::JobVersions).missing_right.as_ref());
     let advice = right.map(|right| format!("; the token needs the right \"{right}\"")).unwrap_or_default();
-    Err(Error::OutOfEvidence(format!("the specification of {job} could not be read{advice}")))
+    Err(CommandError::out_of_evidence(format!("the specification of {job} could not be read{advice}")))
 }
 
 fn json(spec: &JobSpec, reporter: &Reporter) -> Vec<u8> {

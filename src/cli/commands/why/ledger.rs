@@ -5,7 +5,6 @@ use raftscope::audit::words::job_name;
 use raftscope::cluster::words::entry_and_term;
 use raftscope::cluster::words::times::TimeStyle;
 use raftscope::entry::message_type::short;
-use raftscope::error::Error;
 use raftscope::fsm::outcome::Outcome;
 use raftscope::ledger::{LedgerFile, LedgerSpan, StoredEntry};
 use raftscope::query::history::senders::Namesakes;
@@ -20,7 +19,8 @@ use super::{
 };
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::ledger::{judge, unless_in_gap};
-use crate::cli::output::exit::Exit;
+use crate::cli::args::source::verdict::Verdict;
+use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
 /// The columns of an entry in CSV.
@@ -41,7 +41,7 @@ impl WhyCommand {
         ledger: &LedgerFile,
         source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<Exit, Error> {
+    ) -> Result<Verdict, CommandError> {
         let all = ledger.event_span(&Range::default(), reporter)?;
         let namesakes = ledger.namesakes(&all)?;
         let moment = what.parse::<LogMoment>().ok();
@@ -50,7 +50,7 @@ impl WhyCommand {
             !what.contains(' ') && (moment.is_none() || what.len() >= SHORT_ID || is_too_high_for_index(what, last));
         let subject = is_name.then(|| ledger.find(what, self.selection.namespace()));
         if matches!(subject, Some(Err(_))) && self.incident_in_ledger(what, ledger, &all, source.path(), reporter)? {
-            return Ok(judge(&all, &self.replay, reporter));
+            return Ok(judge(&all, reporter));
         }
         match (subject, moment) {
             (Some(Ok(subject)), _) => {
@@ -74,26 +74,28 @@ impl WhyCommand {
             }
             (not_a_name, None) => {
                 if !self.print_acts(ledger.refusals(what)?, ledger, &namesakes)? {
-                    not_a_name.transpose().map_err(|error| unless_in_gap(error, &all, &self.replay, reporter))?;
+                    not_a_name
+                        .transpose()
+                        .map_err(|error| unless_in_gap(error.into(), &all, &self.replay, reporter))?;
                     let doubt = if ledger.has_unknown_outcomes()? {
                         "; how the entries that no run could replay ended is unknown"
                     } else {
                         ""
                     };
                     reporter.warn(format!("no {} in this ledger ended with such an error{doubt}", self.requests()));
-                    return Ok(Exit::Findings);
+                    return Ok(Verdict::Findings);
                 }
             }
         }
-        Ok(judge(&all, &self.replay, reporter))
+        Ok(judge(&all, reporter))
     }
 
     /// False if there are none.
-    fn print_acts(&self, acts: Vec<Act>, ledger: &LedgerFile, namesakes: &Namesakes) -> Result<bool, Error> {
+    fn print_acts(&self, acts: Vec<Act>, ledger: &LedgerFile, namesakes: &Namesakes) -> Result<bool, CommandError> {
         let mut lines = self.lines(Wanted { only: Some(Box::new(|_| true)), ..Wanted::default() });
         lines.learn_entries(&acts, ledger)?;
         lines.print(acts, namesakes)?;
-        lines.finish()
+        Ok(lines.finish()?)
     }
 
     pub(super) fn stored_entry(
@@ -102,18 +104,18 @@ impl WhyCommand {
         ledger: &LedgerFile,
         namesakes: &Namesakes,
         reporter: &Reporter,
-    ) -> Result<Exit, Error> {
+    ) -> Result<Verdict, CommandError> {
         let mut span: LedgerSpan = ledger.event_span(&Range { since: None, until: Some(moment) }, reporter)?;
         let Some((_, at)) = span.entries else {
-            return Err(Error::OutOfEvidence("there is no entry to explain".into()));
+            return Err(CommandError::out_of_evidence("there is no entry to explain"));
         };
         let mut acts = ledger.acts_at(at)?;
         let Some(entry) = ledger.entry(at, &acts)? else {
             acts.retain(|act| !act.is_gap());
             return if self.print_acts(acts, ledger, namesakes)? {
-                Ok(Exit::Success)
+                Ok(Verdict::Clean)
             } else {
-                Err(Error::OutOfEvidence(format!("the ledger lacks entry {at}")))
+                Err(CommandError::out_of_evidence(format!("the ledger lacks entry {at}")))
             };
         };
         let broken_counts = ledger.counts_broken_by(at)?;
@@ -135,7 +137,7 @@ impl WhyCommand {
         reporter.note("a ledger has neither the body of an entry nor the rows that it changed; the log has both");
         // An earlier gap does not change what the ledger has of this entry.
         span.gaps.clear();
-        Ok(judge(&span, &self.replay, reporter))
+        Ok(judge(&span, reporter))
     }
 }
 

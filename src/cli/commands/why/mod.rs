@@ -9,7 +9,6 @@ mod panic;
 
 use clap::Args;
 use raftscope::entry::message::Message;
-use raftscope::error::Error;
 use raftscope::fsm::id::Id;
 use raftscope::query::filter::Filter;
 use raftscope::query::history::chain::ChainTracer;
@@ -23,21 +22,25 @@ use raftscope::replay::Replay;
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::rows::LogBodies;
 use raftscope::run::auditor::{AuditRequest, Auditor};
+use raftscope::run::replaying;
 use raftscope::support::shell;
 use raftscope::types::{Index, JobKey};
 
 use super::history::EventLines;
 use crate::cli::args::ask::{ActFilterFlag, AskFlags};
 use crate::cli::args::flags::TypeNames;
+use crate::cli::args::invocation::Invocation;
+use crate::cli::args::invocation::OptionId;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::json_log::ExcerptFlag;
 use crate::cli::args::source::live::LiveFlag;
-use crate::cli::args::source::live_past::PastQuestion;
-use crate::cli::args::source::options::CommandLine;
+use crate::cli::args::source::live_past::{PastQuestion, judge_past};
 use crate::cli::args::source::partial;
-use crate::cli::args::source::{EvidenceSource, SourceRequest};
+use crate::cli::args::source::verdict::{self, Verdict};
+use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest};
+use crate::cli::error::CommandError;
 use crate::cli::legacy::keys::WhyDocument;
 use crate::cli::output::changes;
 use crate::cli::output::exit::Exit;
@@ -87,28 +90,34 @@ pub struct WhyCommand {
 }
 
 impl WhyCommand {
-    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         self.selection =
             Selection::for_history(self.filter_flag.parse(&self.types.0)?, Range::default(), &self.types.0);
         self.selection.add_options(&self.ask);
         self.selection.narrow_to_sender();
         let need = PastQuestion::ObjectHistory.need();
-        let request = SourceRequest::new(line, &self.replay, &self.ask.operands, OperandForm::RequiredText);
+        let request = SourceRequest::new(invocation, &self.replay, &self.ask.operands, OperandForm::RequiredText);
         let source = request.or_cluster(&self.live, need).resolve(&mut self.selection, reporter)?;
+        let verdict = self.answer(&source, reporter)?;
+        Ok(source.exit(verdict))
+    }
+
+    /// Prints the answer, and returns its verdict.
+    fn answer(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Verdict, CommandError> {
         let what = self.selection.name_text().unwrap_or_default();
         let panic = PanicClue::read(what);
         if panic.is_some() {
-            warn_of_selection(&source, reporter);
+            warn_of_selection(source, reporter);
         }
         if let Some(ledger) = source.ledger() {
             return match &panic {
                 Some(clue) => self.panic_in_ledger(clue, ledger, reporter),
-                None => self.of_ledger(what, ledger, &source, reporter),
+                None => self.of_ledger(what, ledger, source, reporter),
             };
         }
-        let replay = source.replay_whole_log(&self.selection, reporter)?;
-        let replay = replay.ok_or_else(|| Error::OutOfEvidence("there is no entry to explain".into()))?;
-        self.of_replay(what, panic, replay, &source, reporter)
+        let replay = source.start_replay(&self.selection, ReplayRequest::WHOLE_LOG, reporter)?;
+        let replay = replay.ok_or_else(|| CommandError::out_of_evidence("there is no entry to explain"))?;
+        self.of_replay(what, panic, replay, source, reporter)
     }
 
     fn of_replay(
@@ -118,12 +127,12 @@ impl WhyCommand {
         mut replay: Replay,
         source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<Exit, Error> {
+    ) -> Result<Verdict, CommandError> {
         if let Some(evidence) = partial::name_without_log(&replay.evidence)
             && (panic.is_some() || PanicClue::is_about_missing_entry(what))
         {
             reporter.warn(format!("{evidence} has no log entries; use the log of the server that panicked"));
-            return Ok(Exit::Findings);
+            return Ok(Verdict::Findings);
         }
         if PanicClue::is_about_missing_entry(what) {
             return self.missing_entries(&replay, reporter);
@@ -134,7 +143,7 @@ impl WhyCommand {
         let question = Question::of(what, self.selection.namespace(), &replay, reporter);
         let is_unknown = matches!(question, Err(_) | Ok(Question::Error { .. }));
         if is_unknown && self.incident_in_log(what, &mut replay, source.path(), reporter)? {
-            return Ok(self.replay.judge(replay, reporter));
+            return Ok(verdict::of_replay(replay, reporter));
         }
         match question? {
             Question::Entry(at) if replay.evidence.restored_at(at) => {
@@ -144,7 +153,7 @@ impl WhyCommand {
                 self.print(wanted, None, &mut replay, reporter)?;
             }
             Question::Entry(_) if !self.selection.filter.is_empty() => {
-                return Err(Error::Usage("why: --by and --filter choose among several entries; leave them out".into()));
+                return Err(CommandError::usage("why: --by and --filter choose among several entries; leave them out"));
             }
             Question::Entry(at) => {
                 warn_of_selection(source, reporter);
@@ -154,18 +163,18 @@ impl WhyCommand {
                 note_id_in_place_of_entry(what, &subject, reporter);
                 self.trace(subject.clone(), &mut replay, source, reporter)?;
                 if source.is_cluster() {
-                    return Ok(self.replay.judge_past(replay, Some(&subject), reporter));
+                    return Ok(judge_past(replay, Some(&subject), reporter));
                 }
             }
             Question::Error { not_a_name } => {
                 if !self.refusals(what, &mut replay, reporter)? {
                     not_a_name.map_or(Ok(()), Err)?;
                     reporter.warn(no_such_error(self.requests(), &replay));
-                    return Ok(Exit::Findings);
+                    return Ok(Verdict::Findings);
                 }
             }
         }
-        Ok(self.replay.judge(replay, reporter))
+        Ok(verdict::of_replay(replay, reporter))
     }
 
     /// Names what was searched for an error, so that a selection does not pass for the whole evidence.
@@ -183,12 +192,12 @@ impl WhyCommand {
         replay: &mut Replay,
         source: &EvidenceSource,
         reporter: &Reporter,
-    ) -> Result<(), Error> {
+    ) -> Result<(), CommandError> {
         let mut wanted = Wanted::default();
         let mut traced = None;
         if matches!(subject, Subject::Alloc(_) | Subject::Eval(_) | Subject::Job(_)) {
             let mut tracer = ChainTracer::default();
-            reporter.run(replay, &mut [&mut tracer])?;
+            replaying::run(replay, &mut [&mut tracer], reporter)?;
             traced = match &subject {
                 Subject::Alloc(id) | Subject::Eval(id) => Some(id.clone()),
                 Subject::Job(job) => self.focus_of(job, replay, source, reporter),
@@ -220,11 +229,11 @@ impl WhyCommand {
         Some(id)
     }
 
-    fn say_still_runs(&self, alloc: &Id, reporter: &Reporter) -> Result<(), Error> {
+    fn say_still_runs(&self, alloc: &Id, reporter: &Reporter) -> Result<(), CommandError> {
         let text =
             format!("{:.8} was told to stop, but still runs, according to its client's last report", alloc.to_string());
         if self.output.style.format == Format::Table {
-            return self.output.text(&format!("\nAllocation {text}.\n"));
+            return Ok(self.output.text(&format!("\nAllocation {text}.\n"))?);
         }
         reporter.note(format!("allocation {text}"));
         Ok(())
@@ -247,7 +256,7 @@ impl WhyCommand {
         traced: Option<&Id>,
         replay: &mut Replay,
         reporter: &Reporter,
-    ) -> Result<(), Error> {
+    ) -> Result<(), CommandError> {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let history = ActHistory::answering(&wanted, replay, &bodies);
@@ -264,44 +273,49 @@ impl WhyCommand {
     }
 
     /// Prints the requests that ended with an error; false if there are none.
-    fn refusals(&self, error: &str, replay: &mut Replay, reporter: &Reporter) -> Result<bool, Error> {
+    fn refusals(&self, error: &str, replay: &mut Replay, reporter: &Reporter) -> Result<bool, CommandError> {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let history = ActHistory::of_error(error, replay, &bodies);
         let wanted = Wanted { only: Some(Box::new(|_| true)), ..Wanted::default() };
-        self.lines(wanted).of_replay(history, replay, reporter)
+        Ok(self.lines(wanted).of_replay(history, replay, reporter)?)
     }
 
-    fn explain(&self, at: Index, replay: &mut Replay, reporter: &Reporter) -> Result<(), Error> {
+    fn explain(&self, at: Index, replay: &mut Replay, reporter: &Reporter) -> Result<(), CommandError> {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut probe = EntryProbe::in_log(at, replay, &bodies);
         let everything = Filter::default();
         let mut auditor = Auditor::start(AuditRequest::new(&everything, &self.types.0), replay, &bodies, None)?;
         if shows_effect_later(at, replay) {
-            reporter.muted().run_to(&mut replay.fork(), replay.range.1, &mut auditor.subscribers(&mut []))?;
+            replaying::run_to(
+                &mut replay.fork(),
+                replay.range.1,
+                &mut auditor.subscribers(&mut []),
+                &reporter.muted(),
+            )?;
             // A replay that ended before the required base would be unsure because of a harmless gap.
             let last = if is_after_gap(at, replay) { at.max(replay.required_base) } else { at };
-            reporter.run_to(replay, last, &mut [&mut probe])?;
+            replaying::run_to(replay, last, &mut [&mut probe], reporter)?;
         } else {
-            reporter.run_to(replay, at, &mut auditor.subscribers(&mut [&mut probe]))?;
+            replaying::run_to(replay, at, &mut auditor.subscribers(&mut [&mut probe]), reporter)?;
         }
         let broken = auditor.counts_broken_by(at, replay.state());
-        reporter.describe_end(replay);
+        replaying::describe_end(replay, reporter);
         let Some(entry) = &probe.entry else {
             if evidence.log.facts().excerpt.is_some() && replay.reached.is_sure() {
-                return Err(Error::OutOfEvidence(format!(
+                return Err(CommandError::out_of_evidence(format!(
                     "the excerpt has no entry {at}; `raftscope logs` lists its entries"
                 )));
             }
             let why = replay.reached.stopped_by.iter().map(|damage| format!(": {}", damage.detail)).collect::<String>();
-            return Err(Error::OutOfEvidence(format!("the replay does not come to entry {at}{why}")));
+            return Err(CommandError::out_of_evidence(format!("the replay does not come to entry {at}{why}")));
         };
         let mut redactor = self.output.redactor_for(&[replay]);
         let mut explanation = Explanation::new(entry, &bodies, &self.types.0, &mut redactor, &replay.altered)?;
         let style = &self.output.style;
         if style.format == Format::Json {
-            return self.output.document(&WhyDocument::new(explanation, broken, &*evidence.log, at)?);
+            return Ok(self.output.document(&WhyDocument::new(explanation, broken, &*evidence.log, at)?)?);
         }
         if style.format == Format::Table {
             explanation.changes.retain(|line| !line.is_index_only());
@@ -312,7 +326,7 @@ impl WhyCommand {
                 return Ok(());
             }
         }
-        self.output.rows(changes::FIELDS).write_all(&explanation.changes)
+        Ok(self.output.rows(changes::FIELDS).write_all(&explanation.changes)?)
     }
 }
 
@@ -340,7 +354,11 @@ fn note_id_in_place_of_entry(what: &str, subject: &Subject, reporter: &Reporter)
 }
 
 fn warn_of_selection(source: &EvidenceSource, reporter: &Reporter) {
-    source.line().warn_of_unused(&["by", "filter", "namespace"], "on the explanation of one entry", reporter);
+    source.invocation().warn_of_unused(
+        &[OptionId::By, OptionId::Filter, OptionId::Namespace],
+        "on the explanation of one entry",
+        reporter,
+    );
 }
 
 /// What WHAT means in one log.
@@ -349,29 +367,29 @@ enum Question {
     Subject(Subject),
     /// With the reason why a single word names nothing.
     Error {
-        not_a_name: Option<Error>,
+        not_a_name: Option<CommandError>,
     },
 }
 
 impl Question {
-    fn of(what: &str, namespace: Option<&str>, replay: &Replay, reporter: &Reporter) -> Result<Self, Error> {
+    fn of(what: &str, namespace: Option<&str>, replay: &Replay, reporter: &Reporter) -> Result<Self, CommandError> {
         let subject = || subject::find(what, namespace, Haystack::Log(replay)).map(Question::Subject);
         let Ok(moment) = what.parse::<LogMoment>() else {
             // Several words are no name.
             return Ok(if what.contains(' ') {
                 Question::Error { not_a_name: None }
             } else {
-                subject().unwrap_or_else(|error| Question::Error { not_a_name: Some(error) })
+                subject().unwrap_or_else(|error| Question::Error { not_a_name: Some(error.into()) })
             });
         };
         let entry = moment.resolve_with_notes(&*replay.evidence.log, replay.range.0, replay.last(), reporter);
         let entry = match partial::name_without_log(&replay.evidence) {
             Some(evidence) if replay.evidence.coverage().is_some() => {
                 let text = format!("{evidence} has no log entries; to explain one, give a server's log");
-                let is_misuse = entry.is_err_and(|error| Exit::from(&error) == Exit::Failure);
-                Err(if is_misuse { Error::Usage(text) } else { Error::OutOfEvidence(text) })
+                let is_misuse = entry.is_err_and(|error| Exit::from(&CommandError::from(error)) == Exit::Failure);
+                Err(if is_misuse { CommandError::usage(text) } else { CommandError::out_of_evidence(text) })
             }
-            _ => entry.map(Question::Entry),
+            _ => Ok(Question::Entry(entry?)),
         };
         let can_be_id = what.len() >= SHORT_ID && (entry.is_err() || what.starts_with('0'));
         if can_be_id || is_too_high_for_index(what, replay.last()) { subject().or(entry) } else { entry }
