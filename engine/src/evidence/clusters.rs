@@ -11,7 +11,7 @@ use memchr::memmem;
 
 use super::configuration::Server;
 use super::describe::first_paths;
-use super::log::{Log, NoLog, Record, last_entry};
+use super::log::{Log, LogType, NoLog, Record, last_entry};
 use super::msgpack::Reader;
 use super::snapshot::Snapshot;
 use crate::types::{Index, Term};
@@ -21,6 +21,9 @@ const SAMPLE: u64 = 64;
 
 /// A follower's snapshot is assumed to lag behind its cluster by at most this long.
 const MAX_LAG: SignedDuration = SignedDuration::from_mins(10);
+
+/// The clock of the server that takes a backup may differ this much from the leader's.
+const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_secs(2);
 
 /// The first byte of the entry in which a cluster gives itself an ID (docs/nomad/storage.md 6.3).
 const CLUSTER_METADATA: u8 = 32;
@@ -73,6 +76,42 @@ pub(super) fn warning(chosen: &str, ignored: &str) -> String {
 }
 
 impl ClusterCopy<'_> {
+    /// Returns true unless something shows that another cluster than this copy's has written `backup`.
+    pub(super) fn is_cluster_of(&self, backup: &Snapshot) -> bool {
+        let other = ClusterCopy::from(backup);
+        match self.compare_with_last_entry_of(backup) {
+            Some(agrees) => agrees && self.has_identity_of(&other),
+            None => self.is_same_cluster_as(&other),
+        }
+    }
+
+    /// Returns whether the log agrees with the backup's description: its entry at the backup's index has the backup's
+    /// term, and the backup was taken between that entry and the next command. Returns `None` without such an entry.
+    fn compare_with_last_entry_of(&self, backup: &Snapshot) -> Option<bool> {
+        let info = backup.info();
+        let mut entry_term = None;
+        let mut entry_time = None;
+        let mut next_command_time = None;
+        self.sample(info.index, &mut |record| {
+            if record.index == info.index {
+                entry_term = Some(record.term);
+                entry_time = record.appended_at;
+            } else if record.kind == LogType::Command && next_command_time.is_none() {
+                next_command_time = record.appended_at;
+            }
+        });
+        let entry_term = entry_term?;
+        // A printed state and a JSON log may have no terms.
+        if entry_term != info.term && entry_term != Term(0) && info.term != Term(0) {
+            return Some(false);
+        }
+        let Some(taken) = info.taken_at() else { return Some(true) };
+        let lag = if info.servers.len() == 1 { CLOCK_TOLERANCE } else { MAX_LAG };
+        let is_too_early = entry_time.is_some_and(|time| time.duration_since(taken) > CLOCK_TOLERANCE);
+        let is_too_late = next_command_time.is_some_and(|time| taken.duration_since(time) > lag);
+        Some(!is_too_early && !is_too_late)
+    }
+
     /// Two copies belong to one cluster unless something shows that they do not.
     fn is_same_cluster_as(&self, other: &ClusterCopy<'_>) -> bool {
         if let Some(are_equal) = self.compare_entries(other) {
@@ -82,6 +121,11 @@ impl ClusterCopy<'_> {
         if self.is_later_but_behind(other) || other.is_later_but_behind(self) {
             return false;
         }
+        self.has_identity_of(other)
+    }
+
+    /// Compares the IDs of the clusters, or else their servers. Returns true if neither is known for both copies.
+    fn has_identity_of(&self, other: &ClusterCopy<'_>) -> bool {
         if let (Some(id), Some(other_id)) = (self.cluster_id(), other.cluster_id()) {
             return id == other_id;
         }

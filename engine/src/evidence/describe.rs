@@ -28,9 +28,16 @@ const TOKEN_REFUSALS: &[&str] = &["Permission denied", "ACL token not found", "A
 const TOKEN_HINT: &str = "; to take a backup, NOMAD_TOKEN must be a management token or, since Nomad 1.11.3, have the \
                           operator capability `snapshot-save`";
 
+const NO_LOG: &str = "no raft log in this";
+
 pub(super) fn no_log_in(dir: &Dir) -> String {
     let what = if matches!(dir, Dir::Disk(_)) { "directory" } else { "archive" };
-    format!("no raft log in this {what}; {ADVICE}")
+    format!("{NO_LOG} {what}; {ADVICE}")
+}
+
+/// Returns true if the detail of an error comes from [`no_log_in`].
+pub(super) fn says_no_log(detail: &str) -> bool {
+    detail.starts_with(NO_LOG)
 }
 
 /// Says what the file that begins with `head` is, and what to give instead. `len` is `None` for a stream.

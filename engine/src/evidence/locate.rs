@@ -1,8 +1,8 @@
 //! Finds the evidence at a path.
 //!
 //! A file is recognised by its content, not by its name. A directory is first read as Nomad reads it (storage.md 1). If
-//! that finds nothing, everything below it is searched, within limits and always in the same order. An archive is
-//! opened as a `Parcel`, and is then searched like a directory.
+//! that finds nothing, `folder` chooses among everything below it. An archive is opened as a `Parcel`, and is then
+//! searched like a directory.
 
 use std::io;
 use std::path::Path;
@@ -16,15 +16,14 @@ use super::json::{self, JsonLog, TypeNumber};
 use super::layer::{LayeredLog, LogLayer};
 use super::listed::print;
 use super::log::{EvidenceError, Log, LogFacts, NoLog, Remarks};
-use super::loose::LooseFile;
 use super::parcel::{self, Packing};
 use super::place::Dir;
 use super::product::Product;
-use super::search::{PERMISSION_DENIED, SearchResult, search};
+use super::search::PERMISSION_DENIED;
 use super::snapshot::{self, Snapshot, stream};
 use super::store::{Store, is_bolt, open_raft_db, open_wal};
 use super::window::{self, Window};
-use super::{clusters, node_id, pipe, wal};
+use super::{clusters, folder, log_or_state, node_id, pipe, wal};
 
 /// The maximum number of nested archives and compressions. This allows for a backup in a compressed tar in a zip.
 pub(super) const MAX_LAYERS: usize = 5;
@@ -204,7 +203,13 @@ pub fn in_open_file(file: File, numbers: TypeNumber) -> LocateResult {
 
 /// Finds the evidence in a file. `beside` is the directory that contains the file, and `layer` is the number of
 /// archives and compressions around it.
-fn in_file(file: File, beside: Option<Dir>, layer: usize, numbers: TypeNumber, mut remarks: Remarks) -> LocateResult {
+pub(super) fn in_file(
+    file: File,
+    beside: Option<Dir>,
+    layer: usize,
+    numbers: TypeNumber,
+    mut remarks: Remarks,
+) -> LocateResult {
     let path = file.path().to_string();
     let io = |source| EvidenceError::Io { path: path.clone(), source };
     let head = file.read_up_to(0, HEAD).map_err(io)?;
@@ -290,34 +295,28 @@ pub fn in_dir(dir: &Dir, layer: usize, numbers: TypeNumber, mut remarks: Remarks
                 error: with_snapshots(error, &raft, &snapshots),
                 file: raft.file(RAFT_DB).and_then(|file| file.open().ok()),
             })?;
-            return Ok(Located::new(stores, snapshots, remarks).with_node_id(&raft));
+            let mut located = Located::new(stores, snapshots, remarks).with_node_id(&raft);
+            log_or_state::warn_of_backup(&mut located, dir);
+            return Ok(located);
         }
     }
     if wal::is_wal(dir) {
         return Ok(named_store(open_wal(dir)?, dir.parent(), remarks));
     }
-    if let Some(snapshot) = snapshot::in_dir(dir) {
+    if let Some(snapshot) = snapshot::in_searched_dir(dir) {
         return Ok(Located::new(Store::None(dir.shown()), vec![snapshot], remarks));
     }
-    let mut snapshots = snapshot::list(dir);
-    if !snapshots.is_empty() {
-        // A server's own snapshots belong to one log, even if a restore has changed the cluster's ID between them.
-        let is_of_one_server = dir.name() == "snapshots" && dir.parent().is_some_and(|parent| parent.name() == "raft");
-        let warning = if is_of_one_server { None } else { clusters::keep_one_cluster(&mut snapshots) };
-        let located = Located::new(Store::None(dir.shown()), snapshots, remarks);
-        return Ok(Located { warnings: warning.into_iter().collect(), ..located });
+    let mut snapshots = snapshot::in_searched_subdirs(dir);
+    if snapshots.is_empty() {
+        return folder::open(dir, layer, numbers, remarks);
     }
-    match search(dir, remarks)? {
-        SearchResult::Opened(located) => Ok(*located),
-        SearchResult::File { file: LooseFile { file, dir }, remarks, warnings } => {
-            let mut located = in_file(file.open()?, None, layer, numbers, remarks)?;
-            located.warnings.extend(warnings);
-            if located.snapshots.is_empty() {
-                located.snapshots = snapshot::beside(&dir);
-            }
-            Ok(located)
-        }
+    // A server's own snapshots belong to one log, even if a restore has changed the cluster's ID between them.
+    if dir.name() == "snapshots" && dir.parent().is_some_and(|parent| parent.name() == "raft") {
+        return Ok(Located::new(Store::None(dir.shown()), snapshots, remarks));
     }
+    let warnings = clusters::keep_one_cluster(&mut snapshots).into_iter().collect();
+    let located = Located { warnings, ..Located::new(Store::None(dir.shown()), snapshots, remarks) };
+    Ok(folder::prefer_log(located, dir, layer, numbers))
 }
 
 /// Adds to the error of an unreadable log that its snapshots can still be read.

@@ -1,11 +1,14 @@
 //! This module finds the log stores and snapshots at a path, and reads their raft entries in order of index.
 //!
-//! `open` is the entry point. It uses `locate` to find the files, and `parcel` to unpack archives. Each log format has
-//! a reader: `raftdb` (on top of `bolt`) for `raft.db`, `wal` for the write-ahead log, and `json` for a log printed as
-//! JSON. The `Log` trait hides the format from callers, and reports entries and the damage between them. `snapshot`
-//! reads snapshots, and `listed` makes one from a printed state or a debug bundle, whose `coverage` says what it lacks.
-//! `backups` finds the snapshots that the user adds, `salvage` recovers entries that are no longer in the log,
-//! `excerpt` hides deliberate gaps, and `mirror` follows a running server. A `layer` wraps a log and keeps its facts.
+//! `open` is the entry point. It uses `locate` to find the files, `folder` to choose among those of a folder, and
+//! `parcel` to unpack archives.
+//!
+//! Each log format has a reader: `raftdb` (on top of `bolt`) for `raft.db`, `wal` for the write-ahead log, and `json`
+//! for a log printed as JSON. The `Log` trait hides the format from callers, and reports entries and the damage between
+//! them. `snapshot` reads snapshots, and `listed` makes one from a printed state or a debug bundle, whose `coverage`
+//! says what it lacks. `backups` finds the snapshots that the user adds, `salvage` recovers entries that are no longer
+//! in the log, `excerpt` hides deliberate gaps, and `mirror` follows a running server. A `layer` wraps a log and keeps
+//! its facts.
 //!
 //! This module knows bolt's pages and raft's encoding of an entry, and only enough of Nomad to recognise its files. It
 //! checks every length before use, opens files read-only, takes no lock and writes nothing but temporary files.
@@ -42,12 +45,14 @@ mod describe;
 #[doc(hidden)]
 pub mod excerpt;
 pub mod file;
+mod folder;
 mod joined;
 pub mod json;
 mod layer;
 mod listed;
 mod locate;
 mod log;
+mod log_or_state;
 mod loose;
 pub(crate) mod mirror;
 pub mod msgpack;
@@ -84,6 +89,8 @@ use json::TypeNumber;
 use locate::{Located, LogSurroundings, locate};
 use log::LogDoubts;
 
+#[doc(hidden)]
+pub use folder::logs_in;
 #[doc(hidden)]
 pub use layer::LogLayer;
 #[doc(hidden)]

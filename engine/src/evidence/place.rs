@@ -52,6 +52,14 @@ impl PlacedFile {
         }
     }
 
+    /// Returns the path on disk, or the path that messages show for a file inside an archive.
+    pub(super) fn path(&self) -> PathBuf {
+        match self {
+            PlacedFile::Disk(path) => path.clone(),
+            PlacedFile::Parcel(file) => file.path().into(),
+        }
+    }
+
     /// Returns the length in bytes, or 0 if that cannot be found out.
     pub fn size(&self) -> u64 {
         match self {
@@ -75,6 +83,14 @@ impl Dir {
             Dir::Disk(path) => path.display().to_string(),
             Dir::Parcel(parcel, path) if path.is_empty() => parcel.name.clone(),
             Dir::Parcel(parcel, path) => format!("{}/{path}", parcel.name),
+        }
+    }
+
+    /// Returns the path on disk, or the path that messages show for a directory inside an archive.
+    pub(super) fn path(&self) -> PathBuf {
+        match self {
+            Dir::Disk(path) => path.clone(),
+            Dir::Parcel(..) => self.shown().into(),
         }
     }
 

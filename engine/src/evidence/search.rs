@@ -1,22 +1,20 @@
-//! Searches a directory for evidence if Nomad's usual paths in it lead to no log.
-//!
-//! In order of preference, the result is a log store, a file that `loose` chooses, a server's snapshots, or a debug
-//! bundle.
+//! Lists what may be evidence below a directory, within limits and always in the same order. `folder` then chooses
+//! among these findings.
 
-use std::cmp::Reverse;
 use std::collections::VecDeque;
+use std::fmt;
+use std::path::PathBuf;
 
 use super::backend::{RaftStores, stores_of};
-use super::clusters::{self, ClusterCopy};
-use super::describe::{first_paths, no_log_in};
+use super::clusters::ClusterCopy;
 use super::listed::bundle;
 use super::locate::Located;
 use super::log::{EvidenceError, Remarks};
-use super::loose::{self, LooseFile};
-use super::place::{Dir, DirEntry};
+use super::loose::{self, Candidate, LooseFile, Opened};
+use super::place::{Dir, DirEntry, PlacedFile};
 use super::product::Product;
 use super::snapshot::{self, Snapshot};
-use super::store::{Store, is_bolt, open_raft_db, open_wal};
+use super::store::{is_bolt, open_raft_db, open_wal};
 use super::wal;
 
 /// The advice for a path that the user may not read.
@@ -25,105 +23,147 @@ pub const PERMISSION_DENIED: &str = "permission denied; run as a user who may re
 /// The limits of a search: the levels of directories, the files and directories, and the logs that it opens.
 pub(super) const MAX_DEPTH: usize = 8;
 pub(super) const MAX_ENTRIES: usize = 20_000;
-const MAX_CANDIDATES: usize = 32;
+const MAX_LOGS: usize = 32;
 
-pub(super) enum SearchResult {
-    Opened(Box<Located>),
-    /// A file that still has to be unpacked or parsed.
-    File {
-        file: LooseFile,
-        remarks: Remarks,
-        warnings: Vec<String>,
-    },
+/// The directories of version control systems hold no evidence, but enough files to cut a search short.
+const SKIPPED_DIRS: [&str; 3] = [".git", ".hg", ".svn"];
+
+/// A limit that ends a search before it has seen the whole directory.
+#[derive(Clone, Copy)]
+pub(super) enum SearchLimit {
+    Entries,
+    Logs,
 }
 
-struct FoundLog {
-    stores: RaftStores,
+impl fmt::Display for SearchLimit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            SearchLimit::Entries => write!(f, "{MAX_ENTRIES} files"),
+            SearchLimit::Logs => write!(f, "{MAX_LOGS} logs"),
+        }
+    }
+}
+
+/// A raft store that the search has opened.
+pub(super) struct FoundLog {
+    /// The path that a user would give to read this log.
+    pub path: PathBuf,
+    pub stores: RaftStores,
     raft: Dir,
     snapshots: Vec<Snapshot>,
+    remarks: Remarks,
 }
 
 impl FoundLog {
-    fn as_copy(&self) -> Option<ClusterCopy<'_>> {
+    pub fn as_copy(&self) -> Option<ClusterCopy<'_>> {
         let is_in_server_dir =
             self.raft.name() == "raft" && self.raft.parent().is_some_and(|dir| dir.name() == "server");
         Some(ClusterCopy { log: self.stores.live.log()?, snapshots: &self.snapshots, is_in_server_dir })
     }
+
+    /// Turns the log into evidence, whose own remarks follow `remarks`.
+    pub fn open(self, mut remarks: Remarks) -> Opened {
+        remarks.extend(self.remarks);
+        Opened { path: self.path, located: Located::new(self.stores, self.snapshots, remarks).with_node_id(&self.raft) }
+    }
 }
 
-fn paths(logs: &[FoundLog]) -> String {
-    first_paths(logs.iter().map(|log| log.stores.live.path()))
+/// A directory that is still to be searched.
+struct PendingDir {
+    dir: Dir,
+    depth: usize,
+    /// True if its name, or that of a directory between it and the root, begins with a dot.
+    is_hidden: bool,
 }
 
 #[derive(Default)]
-struct Findings {
-    logs: Vec<FoundLog>,
-    snapshots: Vec<Snapshot>,
-    /// Unpacked debug bundles, which matter only if there is nothing better.
-    bundles: Vec<Dir>,
-    /// All other files, which matter only if there is no log.
+pub(super) struct Findings {
+    pub logs: Vec<FoundLog>,
+    /// The logs of Consul and Vault, which often run on the same machine as Nomad.
+    pub logs_of_other_products: Vec<FoundLog>,
+    /// The snapshot directories that lie beside no log.
+    pub snapshots: Vec<Snapshot>,
+    /// The unpacked debug bundles.
+    pub bundles: Vec<Dir>,
     files: Vec<LooseFile>,
+    files_in_hidden_dirs: Vec<LooseFile>,
+    /// The number of loose files, whether or not they are evidence.
+    pub file_count: usize,
     /// The first directory that has snapshots, but no log under the usual names.
-    without_log: Option<String>,
+    pub without_log: Option<String>,
     /// The error of the first log that could not be opened.
-    refusal: Option<EvidenceError>,
+    pub refusal: Option<EvidenceError>,
     /// The first directory that the user may not list.
-    closed: Option<String>,
+    pub closed: Option<String>,
     /// True if a directory was skipped because it lies deeper than [`MAX_DEPTH`].
-    is_too_deep: bool,
-    remarks: Remarks,
-    warnings: Vec<String>,
-}
-
-/// Searches everything below `root`, breadth first and in order of name.
-pub(super) fn search(root: &Dir, remarks: Remarks) -> Result<SearchResult, EvidenceError> {
-    let mut findings = Findings { remarks, ..Findings::default() };
-    let mut queue = VecDeque::from([(root.clone(), 0)]);
-    let mut entries_left = MAX_ENTRIES;
-    while let Some((dir, depth)) = queue.pop_front() {
-        if findings.add_evidence_dir(&dir) {
-            continue;
-        }
-        let entries = dir.list();
-        if entries.is_empty() && findings.closed.is_none() && dir.is_closed() {
-            findings.closed = Some(dir.shown());
-        }
-        for (name, entry) in entries {
-            if entries_left == 0 || findings.logs.len() >= MAX_CANDIDATES {
-                let limit =
-                    if entries_left == 0 { format!("{MAX_ENTRIES} files") } else { format!("{MAX_CANDIDATES} logs") };
-                findings.warnings.push(format!(
-                    "the search stops after {limit}, and {} has more; give the log's own folder",
-                    root.shown()
-                ));
-                return findings.finish(root);
-            }
-            entries_left -= 1;
-            match entry {
-                DirEntry::Dir(inner) if depth < MAX_DEPTH => queue.push_back((inner, depth + 1)),
-                DirEntry::Dir(_) => findings.is_too_deep = true,
-                DirEntry::File(file) => {
-                    if let Some(file) = file.open().ok().filter(is_bolt) {
-                        findings.add_log(open_raft_db(file), &dir);
-                    } else if !name.starts_with('.') {
-                        findings.files.push(LooseFile { file, dir: dir.clone() });
-                    }
-                }
-            }
-        }
-    }
-    findings.finish(root)
+    pub is_too_deep: bool,
+    pub reached_limit: Option<SearchLimit>,
 }
 
 impl Findings {
+    /// Searches everything below `root`, breadth first and in order of name.
+    pub fn below(root: &Dir) -> Self {
+        let mut findings = Findings::default();
+        let mut queue = VecDeque::from([PendingDir { dir: root.clone(), depth: 0, is_hidden: false }]);
+        let mut entry_count = 0;
+        while let Some(PendingDir { dir, depth, is_hidden }) = queue.pop_front() {
+            if findings.add_evidence_dir(&dir) {
+                continue;
+            }
+            let entries = dir.list();
+            if entries.is_empty() && findings.closed.is_none() && dir.is_closed() {
+                findings.closed = Some(dir.shown());
+            }
+            for (name, entry) in entries {
+                findings.reached_limit = findings.limit_after(entry_count);
+                if findings.reached_limit.is_some() {
+                    return findings;
+                }
+                entry_count += 1;
+                match entry {
+                    DirEntry::Dir(_) if SKIPPED_DIRS.contains(&name.as_str()) => {}
+                    DirEntry::Dir(_) if depth >= MAX_DEPTH => findings.is_too_deep = true,
+                    DirEntry::Dir(dir) => {
+                        let is_hidden = is_hidden || name.starts_with('.');
+                        queue.push_back(PendingDir { dir, depth: depth + 1, is_hidden });
+                    }
+                    DirEntry::File(file) => findings.add_file(&name, file, &dir, is_hidden),
+                }
+            }
+        }
+        findings
+    }
+
+    /// Removes the loose files, and returns those that may be evidence. The files in hidden directories, such as a
+    /// trash folder, count only if no other file does.
+    pub fn take_candidates(&mut self) -> Vec<Candidate> {
+        let candidates = loose::recognise(std::mem::take(&mut self.files));
+        if candidates.is_empty() {
+            loose::recognise(std::mem::take(&mut self.files_in_hidden_dirs))
+        } else {
+            candidates
+        }
+    }
+
+    fn limit_after(&self, entry_count: usize) -> Option<SearchLimit> {
+        if entry_count >= MAX_ENTRIES {
+            Some(SearchLimit::Entries)
+        } else if self.logs.len() + self.logs_of_other_products.len() >= MAX_LOGS {
+            Some(SearchLimit::Logs)
+        } else {
+            None
+        }
+    }
+
     /// Adds the directory if it is a raft dir, a write-ahead log, a snapshot or a debug bundle. Returns true in that
     /// case, because the directory then needs no further search.
     fn add_evidence_dir(&mut self, dir: &Dir) -> bool {
-        if let Some(stores) = stores_of(dir, None, &mut self.remarks) {
-            self.add_log(stores, dir);
+        let mut remarks = Remarks::default();
+        if let Some(stores) = stores_of(dir, None, &mut remarks) {
+            self.add_log(dir.path(), stores, dir, remarks);
         } else if wal::is_wal(dir) {
-            self.add_log(open_wal(dir), dir);
-        } else if let Some(snapshot) = snapshot::in_dir(dir) {
+            self.add_log(dir.path(), open_wal(dir).map(RaftStores::from), dir, remarks);
+        } else if let Some(snapshot) = snapshot::in_searched_dir(dir) {
             self.snapshots.push(snapshot);
         } else if bundle::is_bundle(dir) {
             self.bundles.push(dir.clone());
@@ -136,122 +176,26 @@ impl Findings {
         true
     }
 
-    fn add_log(&mut self, stores: Result<impl Into<RaftStores>, EvidenceError>, raft: &Dir) {
+    fn add_file(&mut self, name: &str, file: PlacedFile, dir: &Dir, is_in_hidden_dir: bool) {
+        if let Some(bolt) = file.open().ok().filter(is_bolt) {
+            self.add_log(file.path(), open_raft_db(bolt).map(RaftStores::from), dir, Remarks::default());
+        } else if !name.starts_with('.') {
+            let files = if is_in_hidden_dir { &mut self.files_in_hidden_dirs } else { &mut self.files };
+            files.push(LooseFile { file, dir: dir.clone() });
+            self.file_count += 1;
+        }
+    }
+
+    fn add_log(&mut self, path: PathBuf, stores: Result<RaftStores, EvidenceError>, raft: &Dir, remarks: Remarks) {
         match stores {
             Ok(stores) => {
-                self.logs.push(FoundLog {
-                    stores: stores.into(),
-                    raft: raft.clone(),
-                    snapshots: snapshot::beside(raft),
-                });
+                let is_foreign = stores.live.product().is_some_and(Product::is_foreign);
+                let logs = if is_foreign { &mut self.logs_of_other_products } else { &mut self.logs };
+                logs.push(FoundLog { path, stores, raft: raft.clone(), snapshots: snapshot::beside(raft), remarks });
             }
             Err(error) => {
                 self.refusal.get_or_insert(error);
             }
         }
-    }
-
-    fn finish(mut self, root: &Dir) -> Result<SearchResult, EvidenceError> {
-        if self.logs.is_empty() && self.is_too_deep {
-            self.warnings.push(format!("the search stops {MAX_DEPTH} levels down, and there are deeper folders"));
-        }
-        // An old backup must not stand in for a log that is damaged.
-        let is_damaged = matches!(self.refusal, Some(EvidenceError::Unreadable { .. } | EvidenceError::Io { .. }));
-        if self.logs.is_empty() && !is_damaged {
-            let files = std::mem::take(&mut self.files);
-            if let Some(file) =
-                loose::choose(root, files, !self.snapshots.is_empty(), &mut self.remarks, &mut self.warnings)?
-            {
-                if let Some(refusal) = self.refusal {
-                    self.remarks.notes.push(format!("ignoring {refusal}"));
-                }
-                if let Some(closed) = self.closed {
-                    self.remarks.notes.push(format!("ignoring {closed}: {PERMISSION_DENIED}"));
-                }
-                return Ok(SearchResult::File { file, remarks: self.remarks, warnings: self.warnings });
-            }
-        }
-        // Consul and Vault often run on the same machine, so their logs are dropped unless there is no other.
-        let is_foreign = |log: &FoundLog| log.stores.live.product().is_some_and(Product::is_foreign);
-        if !self.logs.iter().all(is_foreign) {
-            self.logs.retain(|log| !is_foreign(log));
-        }
-        Ok(SearchResult::Opened(Box::new(self.choose(root)?)))
-    }
-
-    /// Chooses the log to read. Among the logs of one cluster, that is the one with the highest last term, then the one
-    /// with the highest last index, and then the one that was found first.
-    fn choose(mut self, root: &Dir) -> Result<Located, EvidenceError> {
-        if self.logs.is_empty() {
-            return self.only_snapshots(root);
-        }
-        let foreign = clusters::remove_other_clusters(&mut self.logs, FoundLog::as_copy);
-        self.logs.sort_by_cached_key(|log| Reverse(log.stores.live.last_entry().map(|(index, term)| (term, index))));
-        let FoundLog { stores, raft, snapshots } = self.logs.remove(0);
-        if !foreign.is_empty() {
-            self.warnings.push(clusters::warning(stores.live.path(), &paths(&foreign)));
-        }
-        if !self.logs.is_empty() {
-            self.remarks.notes.push(format!(
-                "{} logs were found; reading {}, which has the newest entry, and ignoring {}",
-                self.logs.len() + 1,
-                stores.live.path(),
-                paths(&self.logs)
-            ));
-        }
-        Ok(Located { warnings: self.warnings, ..Located::new(stores, snapshots, self.remarks).with_node_id(&raft) })
-    }
-
-    fn only_snapshots(mut self, root: &Dir) -> Result<Located, EvidenceError> {
-        if self.snapshots.is_empty() {
-            return self.only_bundle(root);
-        }
-        self.snapshots.sort_by_key(|snapshot| (snapshot.info().index, snapshot.info().term));
-        if let Some(warning) = clusters::keep_one_cluster(&mut self.snapshots) {
-            self.warnings.push(warning);
-        }
-        let store = match self.without_log {
-            Some(raft) => {
-                self.remarks.doubts.push(format!(
-                    "the log is missing: neither raft.db nor wal/ lies beside the snapshots; to read only these, give \
-                     {raft}/snapshots"
-                ));
-                Store::Missing(raft)
-            }
-            None => Store::None(root.shown()),
-        };
-        Ok(Located { warnings: self.warnings, ..Located::new(store, self.snapshots, self.remarks) })
-    }
-
-    fn only_bundle(mut self, root: &Dir) -> Result<Located, EvidenceError> {
-        match self.bundles.as_slice() {
-            [] => Err(self.nothing_in(root)),
-            [only] => {
-                let snapshot = bundle::read(only, &mut self.remarks)?;
-                Ok(Located {
-                    warnings: self.warnings,
-                    ..Located::new(Store::None(only.shown()), vec![snapshot], self.remarks)
-                })
-            }
-            several => {
-                let names = several.iter().map(Dir::shown).collect::<Vec<_>>().join(", ");
-                let detail = format!("it holds several debug bundles; give one of {names}");
-                Err(EvidenceError::NotEvidence { path: root.shown(), detail })
-            }
-        }
-    }
-
-    /// Returns the error for a search that found no evidence.
-    fn nothing_in(self, root: &Dir) -> EvidenceError {
-        let path = root.shown();
-        let limits = [self.remarks.doubts, self.warnings].concat().join("; ");
-        let detail = match (self.closed, self.refusal) {
-            (Some(closed), _) if closed == path => PERMISSION_DENIED.into(),
-            (Some(closed), _) => format!("no raft log in what may be read here; {closed}: {PERMISSION_DENIED}"),
-            (None, None) if !limits.is_empty() => format!("the part that was read has no raft log; {limits}"),
-            (None, Some(refusal)) => format!("{} ({refusal})", no_log_in(root)),
-            (None, None) => no_log_in(root),
-        };
-        EvidenceError::NotEvidence { path, detail }
     }
 }

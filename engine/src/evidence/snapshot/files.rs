@@ -68,17 +68,39 @@ pub fn beside(raft: &Dir) -> Vec<Snapshot> {
 
 /// Returns the snapshots in a `snapshots/` directory, in order of index. This includes unfinished and damaged ones.
 pub fn list(dir: &Dir) -> Vec<Snapshot> {
+    in_subdirs(dir, in_dir)
+}
+
+/// Works like [`list`] for a directory that may hold anything, and so uses [`in_searched_dir`].
+pub(in crate::evidence) fn in_searched_subdirs(dir: &Dir) -> Vec<Snapshot> {
+    in_subdirs(dir, in_searched_dir)
+}
+
+fn in_subdirs(dir: &Dir, read: fn(&Dir) -> Option<Snapshot>) -> Vec<Snapshot> {
     let dirs = dir.list().into_iter().filter_map(|(_, entry)| match entry {
         DirEntry::Dir(dir) => Some(dir),
         DirEntry::File(_) => None,
     });
-    let mut snapshots: Vec<Snapshot> = dirs.filter_map(|dir| in_dir(&dir)).collect();
+    let mut snapshots: Vec<Snapshot> = dirs.filter_map(|dir| read(&dir)).collect();
     snapshots.sort_by(|a, b| (a.info.index, a.info.term, &a.info.id).cmp(&(b.info.index, b.info.term, &b.info.id)));
     // A server removes old snapshots file by file, so an older snapshot without a state is not damaged.
     for older in snapshots.iter_mut().rev().skip(1) {
         older.is_leftover |= older.state.is_empty();
     }
     snapshots
+}
+
+/// Works like [`in_dir`] for a directory that may hold anything. Other programs write a `meta.json` too, so without a
+/// state, valid JSON that gives no index is not taken for a snapshot.
+pub(in crate::evidence) fn in_searched_dir(dir: &Dir) -> Option<Snapshot> {
+    let snapshot = in_dir(dir)?;
+    let is_unrelated = snapshot.info.index == Index(0) && dir.file(STATE).is_none() && has_json_meta(dir);
+    if is_unrelated { None } else { Some(snapshot) }
+}
+
+fn has_json_meta(dir: &Dir) -> bool {
+    let Some(Ok(file)) = dir.file(META).map(|file| file.open()) else { return false };
+    read_text(file).is_ok_and(|text| serde_json::from_slice::<serde::de::IgnoredAny>(&text).is_ok())
 }
 
 /// Returns the snapshot in a directory or an open archive, or `None` if it has neither `state.bin` nor `meta.json`.

@@ -24,7 +24,7 @@ use crate::types::{Index, Term};
 use checksum::Checksums;
 use stream::{RecordDamage, RecordMeasure, StateRecord};
 
-pub(super) use files::{Meta, converted};
+pub(super) use files::{Meta, converted, in_searched_dir, in_searched_subdirs};
 pub use files::{bare, beside, in_dir, list};
 
 /// What is known about a snapshot without reading its state.
