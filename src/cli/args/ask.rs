@@ -1,4 +1,8 @@
-//! The one way to ask: `[NAME] [PATH]`, `--namespace`, `--by` and `--filter`, of a log or a ledger.
+//! The operands `[NAME] [PATH]`, and the options that narrow a question: `--namespace`, `--by` and `--filter`.
+//!
+//! Both operands are optional, so a word can be a name, a path or a mistake. `name_and_path` decides what it can from
+//! the spelling and the file system. If a name could also be a mistake, [`AskedName`] keeps the error for that mistake
+//! until a lookup in the log or the ledger shows whether anything has the name.
 
 use std::cell::OnceCell;
 use std::io::ErrorKind;
@@ -16,13 +20,13 @@ use raftscope::query::filter::Filter;
 use raftscope::query::filter::attribution::roster::JobRoster;
 use raftscope::query::history::subject::{self, Haystack, JobLookup, Subject, unambiguous_name};
 use raftscope::replay::range::LogMoment;
-use raftscope::replay::{self, Replay};
+use raftscope::replay::{self, Replay, ReplayPlan, ReplaySource};
 use raftscope::types::{JobKey, suggest};
 
 use super::operands::Operands;
-use crate::cli::args::paths::one_path;
-use crate::cli::error::CommandError;
-use crate::cli::error::OperandError;
+use super::paths::one_path;
+use super::source::is_log_or_ledger;
+use crate::cli::error::{CommandError, OperandError};
 
 #[derive(Args, Debug, Default)]
 pub struct NamespaceFlag {
@@ -46,33 +50,34 @@ pub struct AskFlags {
     pub by: Option<String>,
 }
 
-/// A name from the command line that is still to be looked up.
+/// A name from the command line that has not been looked up yet.
 #[derive(Clone, Debug)]
 pub struct AskedName {
     pub text: String,
-    /// What to say if nothing has the name, where it looks like a misplaced path, moment or filter.
+    /// This is set if the text could also be a path, a moment or a filter. It is the error to report unless the lookup
+    /// finds an object with exactly this name.
     mistake: Option<OperandError>,
     /// True if the command selects only jobs.
     pub(super) is_job: bool,
     roster: OnceCell<JobRoster>,
 }
 
-/// A name that no object has, and that only a diagnosis can show to be the ID of a page, an incident or a problem.
+/// A name that no object has, but that may be the ID of a page, an incident or a problem. Only a diagnosis can tell.
 #[derive(Debug)]
 pub struct AskedId {
     pub prefix: IdPrefix,
-    /// What to say if it is no such ID either.
-    complaint: String,
+    /// The message of the lookup that found no object with this name.
+    lookup_message: String,
     /// This is set if the name also looks like a misplaced moment.
     mistake: Option<OperandError>,
 }
 
 impl AskedId {
-    /// Returns the error for a name that is no such ID either.
+    /// Returns the error to report if the diagnosis has nothing with this ID either.
     pub fn refusal(&self) -> CommandError {
         match &self.mistake {
             Some(mistake) => mistake.clone().into(),
-            None => CommandError::usage(self.complaint.clone()),
+            None => CommandError::usage(self.lookup_message.clone()),
         }
     }
 }
@@ -89,47 +94,62 @@ impl AskedName {
         AskedName { mistake: self.mistake.or(mistake), is_job: true, ..self }
     }
 
-    /// Returns the jobs of the log in which JOB was looked up.
+    /// Returns all jobs of the log, once this name has been looked up in it as a job.
     pub fn roster(&self) -> Option<&JobRoster> {
         self.roster.get()
     }
 
-    /// Takes the name for an ID, if it can be one and `error` only says that no object has the name.
+    /// Returns the name as an ID, if it has the form of one and `error` says only that no object has the name.
     pub(super) fn as_id(&self, error: &CommandError) -> Option<AskedId> {
         if !matches!(error.cause, Error::Usage(_)) {
             return None;
         }
         let mistake = if error.mistake.is_some() { self.mistake.clone() } else { None };
-        Some(AskedId { prefix: IdPrefix::parse(&self.text)?, complaint: error.to_string(), mistake })
+        Some(AskedId { prefix: IdPrefix::parse(&self.text)?, lookup_message: error.to_string(), mistake })
     }
 
     pub(super) fn find_in_log(&self, namespace: Option<&str>, replay: &Replay) -> Result<Subject, CommandError> {
         if !self.is_job {
-            return self.confirm(subject::find(&self.text, namespace, Haystack::Log(replay)));
+            return self.unless_mistaken(subject::find(&self.text, namespace, Haystack::Log(replay)));
         }
         let JobLookup { job, roster } = JobLookup::in_log(&self.text, namespace, replay)?;
         let roster = self.roster.get_or_init(|| roster);
-        let found = job.map(Subject::Job);
-        match self.mistake_in(&found) {
-            Some(mistake) if self.can_be_mistyped_job() => Err(self.with_hint(mistake, namespace, roster).into()),
+        let lookup = job.map(Subject::Job);
+        match self.mistake_after(&lookup) {
+            Some(mistake) if self.can_be_mistyped_job() => {
+                Err(self.with_similar_jobs(mistake, namespace, roster).into())
+            }
             Some(mistake) => Err(mistake.into()),
-            None => Ok(found?),
+            None => Ok(lookup?),
         }
     }
 
-    /// True if only the whole name of a job counts, and the text does not look like anything else.
+    pub(super) fn find_in_ledger(&self, namespace: Option<&str>, ledger: &LedgerFile) -> Result<Subject, CommandError> {
+        if !self.is_job {
+            return self.unless_mistaken(ledger.find(&self.text, namespace));
+        }
+        let lookup = ledger.look_up_job(&self.text, namespace)?.job.map(Subject::Job);
+        let Some(mistake) = self.mistake_after(&lookup) else { return Ok(lookup?) };
+        Err(CommandError::from(match lookup {
+            Ok(Subject::Job(job)) if self.can_be_mistyped_job() => mistake.suggesting_job(&self.text, job_name(&job)),
+            Err(error) if self.can_be_mistyped_job() => mistake.with_hint(error.to_string()),
+            _ => mistake,
+        }))
+    }
+
+    /// Returns true if the text must be the whole name of a job, and is not a path, a moment or a filter instead.
     fn can_be_mistyped_job(&self) -> bool {
         let operand = Path::new(&self.text);
         self.is_job && self.mistake.is_some() && !operand.exists() && !is_misplaced_option(operand)
     }
 
-    /// Adds the jobs with a similar name to a mistake.
-    fn with_hint(&self, mistake: OperandError, namespace: Option<&str>, roster: &JobRoster) -> OperandError {
-        const LISTED: usize = 5;
+    /// Adds a hint with the jobs whose names begin with the text, or else with those whose name is nearest to it.
+    fn with_similar_jobs(&self, mistake: OperandError, namespace: Option<&str>, roster: &JobRoster) -> OperandError {
+        const MAX_LISTED: usize = 5;
         let is_in_scope = |job: &&JobKey| namespace.is_none_or(|wanted| wanted == "*" || *job.namespace == *wanted);
         let jobs = roster.submitted.iter().filter(is_in_scope);
-        let is_begun = |job: &&JobKey| job.id.starts_with(&self.text) || job_name(job).starts_with(&self.text);
-        let mut similar: Vec<_> = jobs.clone().filter(is_begun).collect();
+        let begins_with_text = |job: &&JobKey| job.id.starts_with(&self.text) || job_name(job).starts_with(&self.text);
+        let mut similar: Vec<_> = jobs.clone().filter(begins_with_text).collect();
         if similar.is_empty() {
             let nearest = suggest::nearest(&self.text, jobs.clone().map(|job| &*job.id));
             similar.extend(jobs.filter(|job| Some(&*job.id) == nearest));
@@ -139,75 +159,67 @@ impl AskedName {
             [only] => mistake.suggesting_job(&self.text, job_name(only)),
             _ => {
                 let names: Vec<_> = similar.into_iter().map(unambiguous_name).collect();
-                mistake.with_hint(format!("give one of {}", first_of(&names, LISTED)))
+                mistake.with_hint(format!("give one of {}", first_of(&names, MAX_LISTED)))
             }
         }
     }
 
-    pub(super) fn find_in_ledger(&self, namespace: Option<&str>, ledger: &LedgerFile) -> Result<Subject, CommandError> {
-        if !self.is_job {
-            return self.confirm(ledger.find(&self.text, namespace));
-        }
-        let found = ledger.look_up_job(&self.text, namespace)?.job.map(Subject::Job);
-        let Some(mistake) = self.mistake_in(&found) else { return Ok(found?) };
-        Err(CommandError::from(match found {
-            Ok(Subject::Job(job)) if self.can_be_mistyped_job() => mistake.suggesting_job(&self.text, job_name(&job)),
-            Err(error) if self.can_be_mistyped_job() => mistake.with_hint(error.to_string()),
-            _ => mistake,
-        }))
-    }
-
-    fn confirm(&self, found: Result<Subject, Error>) -> Result<Subject, CommandError> {
-        match self.mistake_in(&found) {
+    fn unless_mistaken(&self, lookup: Result<Subject, Error>) -> Result<Subject, CommandError> {
+        match self.mistake_after(&lookup) {
             Some(mistake) => Err(mistake.into()),
-            None => Ok(found?),
+            None => Ok(lookup?),
         }
     }
 
-    /// Returns `None` if the result of a lookup stands, even if it is an error.
-    fn mistake_in(&self, found: &Result<Subject, Error>) -> Option<OperandError> {
-        const SHORT_ID: usize = 8;
-        // `70` is more likely an index than the beginning of an ID.
-        let is_meant = match found {
-            Ok(Subject::Job(key)) => {
-                let spellings = [key.id.to_string(), key.to_string(), unambiguous_name(key)];
-                spellings.iter().any(|name| *name == self.text || self.text.strip_prefix("job:") == Some(name))
-            }
+    /// Returns the mistake to report in place of the result of a lookup, or `None` if that result is to be used.
+    fn mistake_after(&self, lookup: &Result<Subject, Error>) -> Option<OperandError> {
+        const SHORT_ID_LEN: usize = 8;
+        let is_conclusive = match lookup {
+            Ok(Subject::Job(job)) => is_whole_name(&self.text, job),
             Ok(Subject::Node(_, name)) if *name == self.text => true,
-            Ok(_) => self.text.len() >= SHORT_ID,
+            // A shorter text, such as `70`, is more likely an index than the beginning of an ID.
+            Ok(_) => self.text.len() >= SHORT_ID_LEN,
+            // An error that is not about the name, such as an unreadable log, must be reported as it is.
             Err(error) => !matches!(error, Error::Usage(_)),
         };
-        if is_meant { None } else { self.mistake.clone() }
+        if is_conclusive { None } else { self.mistake.clone() }
     }
+}
+
+/// Returns true if `text` is the job's name in any of its spellings, and not just the beginning of it.
+fn is_whole_name(text: &str, job: &JobKey) -> bool {
+    let spellings = [job.id.to_string(), job.to_string(), unambiguous_name(job)];
+    spellings.iter().any(|name| name == text || text.strip_prefix("job:") == Some(name))
 }
 
 /// Splits `[NAME] [PATH]`.
 pub(super) fn name_and_path(command: &str, operands: &[PathBuf]) -> Result<Operands, CommandError> {
     let operands = name_first(operands);
     let (name, path) = match &operands[..] {
-        [only] if !is_path(only) => (only, PathBuf::from(".")),
+        [only] if !is_lone_path(only) => (only, PathBuf::from(".")),
         [name, path] if !is_spelled_as_path(name) => (name, path.clone()),
         [name, paths @ ..] if paths.len() > 1 && !name.exists() => (name, one_path(command, paths)?),
         paths => return Ok(Operands::new(None, one_path(command, paths)?)),
     };
-    let is_misplaced = name.exists() || is_misplaced_option(name);
-    let mistake = if is_misplaced { one_path(command, &operands).err() } else { None };
+    // If such a name is not found, the user has probably given one operand too many, and `one_path` has that error.
+    let can_be_surplus = name.exists() || is_misplaced_option(name);
+    let mistake = if can_be_surplus { one_path(command, &operands).err() } else { None };
     Ok(Operands::new(Some(AskedName { mistake, ..AskedName::new(command, name)? }), path))
 }
 
 /// Turns `PATH NAME` into `NAME PATH`, if the second operand cannot be a path and the first is a log or a ledger.
 pub fn name_first(operands: &[PathBuf]) -> Vec<PathBuf> {
-    match operands {
-        [path, name]
-            if !name.exists() && !is_spelled_as_path(name) && crate::cli::args::source::is_log_or_ledger(path) =>
-        {
-            vec![name.clone(), path.clone()]
-        }
-        _ => operands.to_vec(),
+    if let [path, name] = operands
+        && !is_spelled_as_path(name)
+        && (!name.exists() || is_folder_named_after_job(name, path))
+        && is_log_or_ledger(path)
+    {
+        return vec![name.clone(), path.clone()];
     }
+    operands.to_vec()
 }
 
-/// True if the operand looks like the value of `--filter` or `--until`.
+/// Returns true if the operand looks like the value of `--filter` or `--until`.
 pub fn is_misplaced_option(operand: &Path) -> bool {
     operand.to_str().is_some_and(|text| text.contains('=') || text.parse::<LogMoment>().is_ok())
 }
@@ -231,16 +243,45 @@ impl ActFilterFlag {
     }
 }
 
-/// Whether a lone operand is PATH. It is a name only if the working directory has a log to look it up in; a directory
-/// without a log then does not hide the job that it is named after.
-fn is_path(operand: &Path) -> bool {
-    let holds_log = |path: &Path| replay::open(path).is_ok();
-    is_spelled_as_path(operand)
-        || is_in_closed_dir(operand)
-        || (operand.exists() && !operand.is_dir())
-        || matches!(evidence::last_entry(operand), Ok(_) | Err(EvidenceError::Unreadable { .. }))
-        || !holds_log(Path::new("."))
-        || holds_log(operand)
+/// Returns true if the only operand is PATH. Otherwise it is a name, which is looked up in the current directory.
+fn is_lone_path(operand: &Path) -> bool {
+    let current_dir = Path::new(".");
+    if is_spelled_as_path(operand) || is_in_closed_dir(operand) {
+        return true;
+    }
+    if is_folder_with_slash(operand) {
+        return !is_folder_named_after_job(operand, current_dir);
+    }
+    // A folder without evidence, such as one with a job's files, does not hide the job that it is named after.
+    let is_file = operand.exists() && !operand.is_dir();
+    is_file || holds_evidence(operand) || replay::open(current_dir).is_err()
+}
+
+/// Returns true if the path holds evidence, even if that is damaged.
+fn holds_evidence(path: &Path) -> bool {
+    matches!(evidence::last_entry(path), Ok(_) | Err(EvidenceError::Unreadable { .. })) || replay::open(path).is_ok()
+}
+
+fn is_folder_with_slash(operand: &Path) -> bool {
+    operand.to_string_lossy().contains(std::path::is_separator) && operand.is_dir()
+}
+
+/// Returns true if the operand is a folder such as `report/periodic-123` that holds no evidence, and the evidence at
+/// `evidence_path` has a job with exactly that name. The lookup prints nothing, because the user may not have meant
+/// that evidence at all.
+pub(super) fn is_folder_named_after_job(operand: &Path, evidence_path: &Path) -> bool {
+    let Some(text) = operand.to_str() else { return false };
+    if is_spelled_as_path(operand) || !is_folder_with_slash(operand) || holds_evidence(operand) {
+        return false;
+    }
+    let Ok(source) = ReplaySource::open(evidence_path, ()) else { return false };
+    let plan = ReplayPlan { from_nothing: true, ..ReplayPlan::default() };
+    let Ok(Some(replay)) = source.replay_whole_log(&plan, ()) else { return false };
+    match JobLookup::in_log(text, None, &replay) {
+        Ok(lookup) => lookup.job.is_ok_and(|job| is_whole_name(text, &job)),
+        // Several namespaces have a job with this name.
+        Err(error) => matches!(error, Error::Usage(_)),
+    }
 }
 
 /// Returns true if the user may not find out whether the path exists.
@@ -248,6 +289,7 @@ pub(super) fn is_in_closed_dir(operand: &Path) -> bool {
     operand.try_exists().is_err_and(|error| error.kind() == ErrorKind::PermissionDenied)
 }
 
+/// Returns true for an absolute path, one that begins with `.` or `..`, and `-`, which is standard input.
 pub fn is_spelled_as_path(operand: &Path) -> bool {
     operand.has_root() || operand.starts_with(".") || operand.starts_with("..") || operand.as_os_str() == "-"
 }

@@ -1,4 +1,4 @@
-//! A command's own operands, which come first, and PATH, which comes last.
+//! Splits the operands of a command into PATH, which comes last, and those before it, such as a name or a moment.
 
 use std::path::PathBuf;
 
@@ -8,7 +8,7 @@ use raftscope::types::Index;
 
 use super::ask::{self, AskedName};
 use super::job_operand::{job_and_path, job_and_servers};
-use crate::cli::args::paths::one_path;
+use super::paths::one_path;
 use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
@@ -29,6 +29,7 @@ pub enum OperandForm {
     RequiredText,
 }
 
+/// The name that a command asks about, if any, and the paths of its evidence.
 pub(super) struct Operands {
     pub name: Option<AskedName>,
     pub paths: Vec<PathBuf>,
@@ -55,22 +56,26 @@ impl OperandForm {
         }
     }
 
-    /// Returns the name for `--live`. The parser has refused a path and a second operand.
+    /// Returns the name to look up in a running cluster. With `--live`, the parser has already refused a path and a
+    /// second operand.
     pub(super) fn name_in_cluster(self, command: &str, given: &[PathBuf]) -> Result<Option<AskedName>, CommandError> {
         let name = given.first().map(|name| AskedName::new(command, name)).transpose()?;
-        let mistake = match (self, name) {
-            (OperandForm::Path, Some(_)) => "these options cover every job; leave out JOB".into(),
-            (OperandForm::RequiredJob, None) => format!("JOB is missing; write `raftscope {command} --live JOB`"),
-            (OperandForm::RequiredText, None) => {
-                "WHAT is missing; give a job or an ID, or run `raftscope doctor --live` for the whole cluster".into()
+        let refuse = |reason: &str| Err(CommandError::usage(format!("{command}: {reason}")));
+        match (self, name) {
+            (OperandForm::Path, Some(_)) => refuse("these options cover every job; leave out JOB"),
+            (OperandForm::RequiredJob, None) => {
+                refuse(&format!("JOB is missing; write `raftscope {command} --live JOB`"))
             }
-            (OperandForm::Job | OperandForm::JobAndServers, Some(name)) => return Ok(Some(name.of_job(None))),
-            (_, name) => return Ok(name),
-        };
-        Err(CommandError::usage(format!("{command}: {mistake}")))
+            (OperandForm::RequiredText, None) => {
+                refuse("WHAT is missing; give a job or an ID, or run `raftscope doctor --live` for the whole cluster")
+            }
+            (OperandForm::Job | OperandForm::JobAndServers, Some(name)) => Ok(Some(name.of_job(None))),
+            (_, name) => Ok(name),
+        }
     }
 }
 
+/// Splits `WHAT [PATH]`. WHAT is required, so an operand that would otherwise be taken for a path can be WHAT too.
 fn text_and_path(command: &str, given: &[PathBuf]) -> Result<Operands, CommandError> {
     // A pasted text can begin like a path, as in `...0x87, 0xa9`.
     let is_pasted =
@@ -93,46 +98,47 @@ fn text_and_path(command: &str, given: &[PathBuf]) -> Result<Operands, CommandEr
     Ok(Operands::new(Some(AskedName::new(command, text)?), path))
 }
 
-/// Takes the operands that `names` tells apart from the path behind them.
+/// Returns the text of one leading operand for each of `names`, such as `MOMENT`, and the PATH that follows them.
 pub fn split<const N: usize>(
     command: &str,
     given: &[PathBuf],
     names: [&str; N],
 ) -> Result<([String; N], PathBuf), CommandError> {
-    let (own, paths) = split_off(command, given, names)?;
-    Ok((own, one_path(command, paths)?))
+    let (texts, paths) = split_off(command, given, names)?;
+    Ok((texts, one_path(command, paths)?))
 }
 
-/// Takes the operands that `names` lists, and also returns those after them.
+/// Returns the text of one leading operand for each of `names`, and the remaining operands.
 pub fn split_off<'g, const N: usize>(
     command: &str,
     given: &'g [PathBuf],
     names: [&str; N],
 ) -> Result<([String; N], &'g [PathBuf]), CommandError> {
     let usage = || format!("write `raftscope {command} {} [PATH]`", names.join(" "));
-    let Some((own, paths)) = given.split_at_checked(N) else {
+    let Some((leading, rest)) = given.split_at_checked(N) else {
         let missing = names.get(given.len()..).unwrap_or_default().join(" and ");
         return Err(CommandError::usage(format!("{command}: {missing} is missing; {}", usage())));
     };
-    let mut operands = [const { String::new() }; N];
-    for ((operand, own), name) in operands.iter_mut().zip(own).zip(names) {
-        let text = own
-            .to_str()
-            .ok_or_else(|| CommandError::usage(format!("{command}: {name} is not valid text; {}", usage())))?;
-        text.clone_into(operand);
+    let mut texts = [const { String::new() }; N];
+    for ((text, operand), name) in texts.iter_mut().zip(leading).zip(names) {
+        let Some(valid) = operand.to_str() else {
+            return Err(CommandError::usage(format!("{command}: {name} is not valid text; {}", usage())));
+        };
+        valid.clone_into(text);
     }
-    Ok((operands, paths))
+    Ok((texts, rest))
 }
 
+/// Parses the operand that the command's usage calls `name`.
 pub fn moment(command: &str, name: &str, text: &str) -> Result<LogMoment, CommandError> {
     text.parse().map_err(|error| CommandError::usage(format!("{command}: {name}: {error}")))
 }
 
-/// The entry that is meant, of those from the replay's base on.
+/// Returns the index of the entry that a moment means. It must lie between the replay's base and its last entry.
 pub fn resolve(at: LogMoment, replay: &mut Replay, reporter: &Reporter) -> Result<Index, CommandError> {
-    let entry =
-        at.resolve_with_notes(&*replay.evidence.log, replay.base.index().max(Index(1)), replay.last(), reporter);
-    let entry = entry.map_err(|error| replay.explain_refusal(at, error))?;
+    let first = replay.base.index().max(Index(1));
+    let resolved = at.resolve_with_notes(&*replay.evidence.log, first, replay.last(), reporter);
+    let entry = resolved.map_err(|error| replay.explain_refusal(at, error))?;
     replay.doubt_gap_after(at, entry)?;
     Ok(entry)
 }

@@ -14,7 +14,7 @@ use raftscope::types::Index;
 
 use crate::cli::args::invocation::Invocation;
 use crate::cli::args::invocation::OptionId;
-use crate::cli::args::paths::all_different;
+use crate::cli::args::paths::{all_different, expand_folder_of_servers};
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::error::CommandError;
@@ -55,11 +55,12 @@ pub struct CompareCommand {
 
 impl CompareCommand {
     pub fn run(self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
-        if self.paths.len() < 2 {
+        let paths = expand_folder_of_servers(&self.paths)?;
+        if paths.len() < 2 {
             return Err(CommandError::usage("compare takes two or more PATHs, one for each server"));
         }
-        all_different("compare", &self.paths)?;
-        let source = EvidenceSource::at_paths(invocation, &ReplayFlags::default(), self.paths.clone(), reporter)?;
+        all_different("compare", &paths)?;
+        let source = EvidenceSource::at_paths(invocation, &ReplayFlags::default(), paths, reporter)?;
         invocation.warn_of_unused(&[OptionId::Verbose], "on `compare`, which prints all that it knows", reporter);
         let given = source.open_servers(reporter)?;
         let mut comparison = compare::compare(&given)?;
