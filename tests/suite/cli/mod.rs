@@ -5,6 +5,7 @@ mod at_80_columns;
 mod backups;
 mod bad_input;
 mod dead_ends;
+mod folders;
 #[cfg(target_os = "linux")]
 mod guidance;
 #[cfg(unix)]
