@@ -1,4 +1,4 @@
-//! The examples that `--help` begins with do what they say: each is run, in a shell, on a log that has what they name.
+//! The examples in `--help` do what they say: each is run, in a shell, on a log that has what they name.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -10,12 +10,10 @@ use crate::support::declared;
 use crate::support::run::{raftscope, run_with_variables};
 use crate::support::transcript::snapshot;
 
-/// Returns the commands at the top of a help text. Each must follow a comment that fits a narrow terminal.
+/// Returns the examples of a help text. Each must follow a comment that fits a narrow terminal.
 fn examples(help: &str) -> Vec<String> {
-    let mut lines = help.lines();
-    let first = lines.next().unwrap_or_default();
-    assert_eq!(first, "Examples:");
-    let lines: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
+    let (_, section) = help.split_once("\n\nExamples:\n").unwrap();
+    let lines: Vec<_> = section.lines().take_while(|line| !line.is_empty()).collect();
     let command = |pair: &[&str]| {
         assert!(pair[0].starts_with("  # ") && pair[0].len() <= 80 && pair[1].starts_with("  raftscope "), "{pair:?}");
         pair[1].trim_start().to_owned()
@@ -89,7 +87,7 @@ fn run_in(dir: &Path, line: &str) -> (i32, String) {
 #[ignore = "slow"]
 fn help_begins_with_three_worked_examples_that_work() {
     let help = raftscope(["--help"]).expect_code(0).stdout;
-    let mut lines = examples(help.split_once("\n\n").unwrap().1);
+    let mut lines = examples(&help);
     assert_eq!(lines.len(), 3);
     // `live_cluster::guesses` runs this one, with a cluster.
     assert_eq!(lines.remove(1), "raftscope doctor --live");
@@ -109,7 +107,7 @@ fn the_manual_has_the_examples_of_the_help() {
         let lines = section.strip_suffix(".fi\n").unwrap();
         let shown = lines.replace("\\&", "").replace("\\-", "-").replace("\\(aq", "'").replace("\\e", "\\");
         let help = raftscope([&command.name, "--help"]).expect_code(0).stdout;
-        let told = help.strip_prefix("Examples:\n").unwrap().split("\n\n").next().unwrap();
+        let told = help.split_once("Examples:\n").unwrap().1.split("\n\n").next().unwrap();
         assert_eq!(
             shown.lines().collect::<Vec<_>>(),
             told.lines().map(str::trim_start).collect::<Vec<_>>(),

@@ -5,6 +5,7 @@ mod at_80_columns;
 mod backups;
 mod bad_input;
 mod dead_ends;
+mod first_guesses;
 mod folders;
 #[cfg(target_os = "linux")]
 mod guidance;
@@ -21,5 +22,6 @@ mod outputs;
 #[cfg(unix)]
 mod record;
 mod reference;
+mod suggestions;
 pub mod terminal;
 mod usage;

@@ -110,7 +110,7 @@ outputs! {
     report: ["report -o TMP/report.html oracles/hidden_behind_sibling"],
     #[cfg(feature = "parquet")]
     export: ["export -o TMP/fleet oracles/real-2.0.5/s1"],
-    ui: ["ui 1609 horizontal_hey", "ui --help | head -30"],
+    ui: ["ui 1609 horizontal_hey", "ui -h"],
     record: ["record -h | head -30", "record horizontal_hey TMP/ledger.db"],
     rules: ["rules | head -30"],
     completions: ["completions fish | head -30"],
@@ -118,6 +118,7 @@ outputs! {
     help: ["--help"],
     help_of_doctor: ["doctor --help"],
     help_of_spec: ["spec -h"],
+    short_help: ["-h", "audit -h"],
     help_of_restarts: ["restarts --help"],
     help_of_report: ["report --help"],
     help_of_export: ["export --help"],

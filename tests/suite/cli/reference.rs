@@ -13,7 +13,8 @@ const INTRODUCTION: &str = "\
 
 This page has the options of [`audit`](#options-of-audit), [`state`](#options-of-state) and [`logs`](#options-of-logs), \
 and [those that many commands share](#shared-options). For all options of any command, with examples, run \
-`raftscope help COMMAND` or `raftscope man COMMAND | man -l -`. The older commands `watch` and `blame` still work.
+`raftscope COMMAND --help` or `raftscope man COMMAND | man -l -`; `-h` has only the main ones. `_state` and `_logs` \
+stand for `state` and `logs --json`, as in old releases of Nomad. The older commands `watch` and `blame` still work.
 
 A test makes this page from the program's help, so do not edit it by hand.
 ";
@@ -56,7 +57,7 @@ impl CommandHelp {
             let (first, rest) = paragraph.split_once('\n').unwrap_or((paragraph, ""));
             match first {
                 "Examples:" => {}
-                "Options:" | "Other options:" => help.options.extend(items(rest)),
+                _ if first.ends_with(':') && rest.trim_start().starts_with('-') => help.options.extend(items(rest)),
                 _ if help.summary.is_empty() => help.summary = one_line(paragraph),
                 _ => {}
             }

@@ -1,9 +1,10 @@
 //! What the command line says to those who mistype it, and the commands that need no evidence.
 
+use std::path::Path;
 use std::process::Command;
 
 use crate::support::commands::{fixture, run_to};
-use crate::support::run::{raftscope_in, split};
+use crate::support::run::{raftscope_in, run_with_variables, split};
 use crate::support::transcript::{refusals, snapshot};
 
 #[test]
@@ -56,20 +57,22 @@ fn the_first_screen_of_the_help_has_the_main_commands() {
 
 #[test]
 #[ignore = "runs in CI"]
-fn a_command_describes_its_main_options_and_help_describes_all() {
-    let described = |args: &[&str]| -> Vec<String> {
-        let help = run_to(0, args).stdout;
-        let headings = help.lines().filter(|line| line.starts_with("  -") || line.starts_with("      --"));
-        headings.filter_map(|line| Some(line.split_once("--")?.1.split(' ').next()?.to_owned())).collect()
-    };
-    let main = "all by since until follow live task-logs wait namespace backup tz format json quiet help";
-    assert_eq!(described(&["doctor", "--help"]).join(" "), main);
+fn the_short_help_fits_two_screens_and_the_long_one_has_every_option() {
+    let program = Path::new(env!("CARGO_BIN_EXE_raftscope"));
+    let help = |arguments: &[&str]| run_with_variables(program, &[("COLUMNS", "80")], arguments).expect_code(0).stdout;
+    assert!(help(&["-h"]).lines().count() <= 48);
     for command in crate::support::declared::commands() {
-        let main = described(&[&command.name, "-h"]);
-        let all = described(&["help", &command.name]);
-        assert!(command.options.iter().all(|option| all.contains(&option.name)), "{}: {all:?}", command.name);
-        let is_old = ["watch", "blame", "rules"].contains(&&*command.name);
-        assert!(is_old || main.len() <= 15 && !main.contains(&"patch".into()), "{}: {main:?}", command.name);
+        let short = help(&[&command.name, "-h"]);
+        let long = help(&[&command.name, "--help"]);
+        assert!(short.lines().count() <= 48, "{short}");
+        assert_eq!(long, help(&["help", &command.name]));
+
+        let (purpose, _) = short.split_once("\n\nExamples:").unwrap();
+        assert!(!purpose.is_empty() && long.starts_with(purpose), "{long}");
+
+        let headings = long.lines().filter(|line| line.starts_with("  -") || line.starts_with("      --"));
+        let described: Vec<_> = headings.filter_map(|line| line.split_once("--")?.1.split(' ').next()).collect();
+        assert!(command.options.iter().all(|option| described.contains(&&*option.name)), "{long}");
     }
 }
 
@@ -102,6 +105,7 @@ fn a_closed_pipe_ends_quietly_with_success() {
 #[test]
 #[ignore = "runs in CI"]
 fn a_full_disk_is_an_error() {
+    use std::path::Path;
     use std::process::Command;
 
     let log = fixture("oracles/healthy");

@@ -194,7 +194,7 @@ fn a_diff_of_rules_lists_the_jobs_that_differ() {
 
 #[test]
 fn the_short_help_leaves_old_options_out() {
-    let short = answer_in_new_folder(0, "audit --help").stdout;
+    let short = answer_in_new_folder(0, "audit -h").stdout;
     let long = answer_in_new_folder(0, "help audit").stdout;
     for option in ["--preview-reconcile", "--append", "--from-index", "--verbose"] {
         assert!(!short.contains(option) && long.contains(option), "{option}");
