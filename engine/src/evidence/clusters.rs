@@ -32,12 +32,13 @@ const CLUSTER_METADATA: u8 = 32;
 pub(super) struct ClusterCopy<'c> {
     pub log: &'c dyn Log,
     pub snapshots: &'c [Snapshot],
-    pub is_in_server_dir: bool,
+    /// True if the copy's place shows that the user means its cluster, as `server/raft` does.
+    pub is_preferred: bool,
 }
 
 impl<'c> From<&'c Snapshot> for ClusterCopy<'c> {
     fn from(snapshot: &'c Snapshot) -> Self {
-        ClusterCopy { log: &NoLog, snapshots: std::slice::from_ref(snapshot), is_in_server_dir: false }
+        ClusterCopy { log: &NoLog, snapshots: std::slice::from_ref(snapshot), is_preferred: false }
     }
 }
 
@@ -51,7 +52,7 @@ pub(super) fn remove_other_clusters<T>(
         return Vec::new();
     }
     let written = candidates.iter().filter_map(&as_copy).filter(|copy| copy.end().is_some());
-    let Some(preferred) = written.min_by_key(|copy| Reverse((copy.is_in_server_dir, copy.latest_time()))) else {
+    let Some(preferred) = written.min_by_key(|copy| Reverse((copy.is_preferred, copy.latest_time()))) else {
         return Vec::new();
     };
     let is_other = |candidate: &T| as_copy(candidate).is_some_and(|copy| !copy.is_same_cluster_as(&preferred));

@@ -23,6 +23,17 @@ use super::search::{Findings, FoundLog, MAX_DEPTH, PERMISSION_DENIED};
 use super::store::Store;
 use super::{clusters, log_or_state};
 
+/// The detail of an error begins with this text if the search found evidence, but did not see the whole folder.
+const CUT_SHORT: &str = "the search stopped after";
+
+impl EvidenceError {
+    /// Returns true if a folder holds evidence, but is too large for a search to choose among it.
+    #[doc(hidden)]
+    pub fn is_search_cut_short(&self) -> bool {
+        matches!(self, EvidenceError::NotEvidence { detail, .. } if detail.starts_with(CUT_SHORT))
+    }
+}
+
 /// Chooses and opens the evidence below `root`, which lies inside `layer` archives and compressions.
 pub(super) fn open(root: &Dir, layer: usize, numbers: TypeNumber, remarks: Remarks) -> LocateResult {
     let mut located = Folder::search(root, layer, numbers, remarks.doubts).choose()?;
@@ -102,19 +113,25 @@ impl<'r> Folder<'r> {
     /// Fails if the search was cut short, because the evidence that the user means may be in the rest of the folder.
     fn require_whole_search(&mut self) -> Result<(), EvidenceError> {
         let Some(limit) = self.findings.reached_limit else { return Ok(()) };
+        let (archives, files): (Vec<_>, Vec<_>) =
+            self.findings.take_candidates().into_iter().partition(|candidate| candidate.kind == FileKind::Archive);
         let mut paths: Vec<_> = self.findings.logs.iter().map(|log| log.path.clone()).collect();
         if paths.is_empty() {
-            paths.extend(self.findings.take_candidates().iter().map(Candidate::path));
+            paths.extend(files.iter().map(Candidate::path));
             paths.extend(self.findings.snapshots.iter().map(|snapshot| PathBuf::from(&snapshot.info().path)));
         }
         if paths.is_empty() {
             let root = self.root.shown();
-            let reason = format!("the search stops after {limit}, and {root} has more; give the log's own folder");
+            let mut reason = format!("the search stops after {limit}, and {root} has more; give the log's own folder");
+            if !archives.is_empty() {
+                let archives: Vec<_> = archives.iter().map(Candidate::path).collect();
+                reason += &format!(", or one of its archives: {}", list(&archives));
+            }
             return Err(self.nothing_found(Some(reason)));
         }
         let give = if matches!(self.root, Dir::Disk(_)) { "give" } else { "unpack it, and give" };
         Err(self.refuse(format!(
-            "the search stopped after {limit}, so nothing was chosen; {give} the path of one log, such as {}",
+            "{CUT_SHORT} {limit}, so nothing was chosen; {give} the path of one log, such as {}",
             list(&paths)
         )))
     }
@@ -167,7 +184,7 @@ impl<'r> Folder<'r> {
     /// Chooses among the loose files. Returns `None` if none of them is better than the rest of the folder.
     fn choose_file(&mut self) -> Result<Option<Opened>, LocateFailure> {
         let mut candidates = self.findings.take_candidates();
-        let other_clusters = loose::remove_other_clusters(&mut candidates);
+        let other_clusters = loose::remove_other_clusters(&mut candidates, self.root);
         for kind in [FileKind::CompressedBolt, FileKind::JsonLog] {
             if let Some(mut log) = self.open_only_log(&mut candidates, kind)? {
                 log_or_state::warn_of_backup(&mut log.located, self.root);
@@ -217,17 +234,18 @@ impl<'r> Folder<'r> {
 
     /// Opens `state`, which is a backup or a printed state, unless an archive holds a log that includes it.
     fn choose_state_or_archive(&self, state: &Candidate, candidates: &[Candidate]) -> Result<Opened, LocateFailure> {
-        let prints = candidates.iter().filter(|candidate| candidate.kind == FileKind::Print);
-        if state.kind == FileKind::Print && prints.count() > 1 {
-            return Err(self.refuse_several("printed states", candidates.iter().map(Candidate::path)));
-        }
         let mut archives = self.open_kind(candidates, FileKind::Archive);
-        let located = match self.opener.open(state) {
+        let prints = candidates.iter().filter(|candidate| candidate.kind == FileKind::Print);
+        let opened = if state.kind == FileKind::Print && prints.count() > 1 {
+            Err(self.refuse_several("printed states", candidates.iter().map(Candidate::path)))
+        } else {
+            self.opener.open(state)
+        };
+        let located = match opened {
             Ok(located) => located,
-            Err(failure) if archives.logs.len() == 1 => {
-                let mut log = archives.logs.remove(0).with_note("", &[]);
-                log.located.remarks.notes.push(format!("ignoring {}", failure.error));
-                return Ok(log);
+            // There is no one state to compare the log with, so the log is the only evidence.
+            Err(_) if archives.logs.len() == 1 => {
+                return Ok(with_note_on_others(archives.logs.remove(0), "", candidates));
             }
             Err(failure) => return Err(failure),
         };

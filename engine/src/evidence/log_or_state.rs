@@ -27,7 +27,7 @@ impl Relation {
     fn between(located: &Located, state: &Snapshot) -> Self {
         let Some(log) = located.store.log() else { return Relation::EndsEarlier };
         let Some((first, _)) = log.bounds() else { return Relation::EndsEarlier };
-        if !(ClusterCopy { log, snapshots: &located.snapshots, is_in_server_dir: false }).is_cluster_of(state) {
+        if !(ClusterCopy { log, snapshots: &located.snapshots, is_preferred: false }).is_cluster_of(state) {
             Relation::OtherCluster
         } else if last_index(located) < state.info().index {
             Relation::EndsEarlier
@@ -117,7 +117,7 @@ pub(super) fn warn_of_backup(located: &mut Located, dir: &Dir) {
         }
     }
     let mut candidates = loose::recognise(files);
-    loose::remove_other_clusters(&mut candidates);
+    loose::remove_other_clusters(&mut candidates, dir);
     let newest = candidates.iter().find_map(|file| Some((file.path(), file.backup.as_ref()?)));
     let Some((path, backup)) = newest else { return };
     let log = located.store.path();

@@ -5,10 +5,12 @@
 //! archive holds a log, so archives are opened to find out, within limits.
 
 use std::cmp::Reverse;
+use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::bolt::meta;
+use super::clusters::{self, ClusterCopy};
 use super::describe::{first_paths, says_no_log};
 use super::file::File;
 use super::json::TypeNumber;
@@ -18,7 +20,7 @@ use super::parcel::{self, Packing};
 use super::place::{Dir, PlacedFile};
 use super::product::Product;
 use super::snapshot::{self, Snapshot};
-use super::{EvidenceError, Remarks, clusters, json};
+use super::{EvidenceError, Remarks, json};
 
 /// This many bytes are enough for the `meta.json` of a backup and the start of its state.
 const HEAD: usize = 16 << 10;
@@ -88,9 +90,16 @@ pub(super) fn recognise(files: Vec<LooseFile>) -> Vec<Candidate> {
     candidates
 }
 
-/// Removes the backups that do not belong to the preferred cluster, and returns them.
-pub(super) fn remove_other_clusters(candidates: &mut Vec<Candidate>) -> Vec<Candidate> {
-    clusters::remove_other_clusters(candidates, |candidate| candidate.backup.as_ref().map(Into::into))
+/// Removes the backups that do not belong to the preferred cluster, and returns them. If an archive and a backup lie
+/// directly in `root`, they are what the folder is about, so that backup's cluster is preferred to those in subfolders.
+pub(super) fn remove_other_clusters(candidates: &mut Vec<Candidate>, root: &Dir) -> Vec<Candidate> {
+    let root = root.path();
+    let is_in_root = |candidate: &Candidate| candidate.loose.dir.path() == root;
+    let has_archive = candidates.iter().any(|candidate| candidate.kind == FileKind::Archive && is_in_root(candidate));
+    clusters::remove_other_clusters(candidates, |candidate| {
+        let copy = ClusterCopy::from(candidate.backup.as_ref()?);
+        Some(ClusterCopy { is_preferred: has_archive && is_in_root(candidate), ..copy })
+    })
 }
 
 /// Reads the description of a backup from the beginning of a file. The snapshot that it returns lacks most of its
@@ -173,6 +182,10 @@ impl FileOpener {
                 Err(failure) => {
                     let may_hold_log = match &failure.error {
                         EvidenceError::NotEvidence { detail, .. } => kind == FileKind::Archive && !says_no_log(detail),
+                        // The reader of JSON fails like this if the file has the keys of entries, but not one entry.
+                        EvidenceError::Io { source, .. } if kind == FileKind::JsonLog => {
+                            source.kind() != ErrorKind::InvalidData
+                        }
                         EvidenceError::Io { .. } | EvidenceError::Unreadable { .. } => true,
                     };
                     contents.rejected.push(Rejected { path, failure, may_hold_log });

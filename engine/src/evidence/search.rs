@@ -58,7 +58,7 @@ impl FoundLog {
     pub fn as_copy(&self) -> Option<ClusterCopy<'_>> {
         let is_in_server_dir =
             self.raft.name() == "raft" && self.raft.parent().is_some_and(|dir| dir.name() == "server");
-        Some(ClusterCopy { log: self.stores.live.log()?, snapshots: &self.snapshots, is_in_server_dir })
+        Some(ClusterCopy { log: self.stores.live.log()?, snapshots: &self.snapshots, is_preferred: is_in_server_dir })
     }
 
     /// Turns the log into evidence, whose own remarks follow `remarks`.

@@ -78,6 +78,8 @@ fn files_that_are_not_evidence_are_ignored() {
     folder.write("jobs/web.nomad.hcl", "job \"web\" {}\n");
     folder.write("meta.json", r#"{"ticket": 4711}"#);
     folder.write("jobs/meta.json", r#"{"team": "shop"}"#);
+    folder.write("expected.json", r#"{"causes": [{"Index": 5, "CommandType": "JobRegisterRequestType"}]}"#);
+    folder.write("inventory.json", r#"{"Jobs": ["web"]}"#);
     folder.write("notes.tar", tar_of_notes());
     folder.write(".DS_Store", [0, 0, 0, 1]);
     folder.write(".Trash/old.snap", fs::read(fixture(BACKUP_AT_95)).unwrap());
@@ -135,6 +137,12 @@ fn the_log_that_reaches_the_newest_backup_wins() {
 }
 
 #[test]
+fn a_folder_with_a_log_and_its_backup_wins_over_its_subfolders() {
+    let choice = raftscope_in(&fixture("incidents/night-2"), split("info --quiet --jq .path .")).expect_code(0);
+    assert!(choice.stdout.starts_with("\"./server.tar.gz/"), "{choice}");
+}
+
+#[test]
 fn a_newer_backup_is_read_and_names_the_log() {
     snapshot!(Folder::with(&[("raft.tar.xz", LOG_TO_91), ("backup.snap", BACKUP_AT_95)]).choice());
 }
@@ -172,7 +180,7 @@ fn a_search_that_is_cut_short_chooses_nothing() {
     for number in 1..40 {
         fs::hard_link(folder.path("copy-00.db"), folder.path(&format!("copy-{number:02}.db"))).unwrap();
     }
-    snapshot!(folder.run("doctor").expect_refusal());
+    snapshot!(["doctor", ""].map(|line| folder.run(line).expect_refusal().to_string()).concat());
 }
 
 #[test]
@@ -182,6 +190,6 @@ fn compare_takes_each_log_in_a_folder_of_servers() {
     unpack_into(fixture("servers/copies/s1.tar.xz"), folder.path("all/s1"));
     folder.write("all/notes.tar", tar_of_notes());
     let of_folder = folder.run("compare --json all");
-    let of_paths = folder.run("compare --json all/s1 all/s2.tar.xz all/s3.tar.xz");
+    let of_paths = folder.run("compare --json all/s1/raft all/s2.tar.xz all/s3.tar.xz");
     assert_eq!((of_folder.code, of_folder.json()), (of_paths.code, of_paths.json()));
 }
