@@ -1,8 +1,8 @@
 //! The JOB operand of `state`, `logs`, `audit`, `timeline`, `find` and `diff`.
 //!
 //! An operand that exists is a path, unless it is a folder without evidence that is named after a job, such as
-//! `report/periodic-123`. An operand that could be a mistyped path must be the whole name of a job, so that a typo never
-//! gets an answer about some other job.
+//! `report/periodic-123`. An operand that could be a mistyped path must be the whole name of a job, so that a typo
+//! never gets an answer about some other job.
 
 use std::path::{Path, PathBuf};
 
