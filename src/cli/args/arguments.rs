@@ -165,7 +165,7 @@ impl Arguments {
             }
             _ => return false,
         };
-        is_log_or_ledger(path)
+        is_log_or_ledger(path) || raftscope::replay::open(path).is_err_and(|error| error.is_search_cut_short())
     }
 }
 
