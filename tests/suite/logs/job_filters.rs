@@ -189,7 +189,7 @@ fn entries_before_the_oldest_snapshot_are_found_or_counted() {
     for (filter, expected) in expected(WHOLE) {
         let expected: BTreeSet<u64> = expected.range(first..).copied().collect();
         // Nothing in the compacted log may name a job that had ended before it begins.
-        if run(&["logs", "--limit", "0", "--filter", &filter, &log]).code == 2 {
+        if run(&["logs", "--limit", "0", "--filter", &filter, &log]).stderr.contains("not found") {
             continue;
         }
         let listed = list(&["--filter", &filter], &log);
@@ -215,7 +215,7 @@ fn entries_of_a_log_without_any_state_are_found_or_counted() {
         let export = ["logs", "--unsafe-show-secrets", "--format", "ndjson", "--since", &first.to_string()];
         fs::write(tail, run_to(0, &[&export[..], &[&fixture(name)]].concat()).stdout).unwrap();
         for filter in sample(&expected, 4, &mut dice) {
-            if run(&["logs", "--limit", "0", "--filter", filter, tail]).code == 2 {
+            if run(&["logs", "--limit", "0", "--filter", filter, tail]).stderr.contains("not found") {
                 continue;
             }
             let listed = list(&["--filter", filter], tail);
