@@ -171,7 +171,7 @@ fn a_later_evaluation_or_plan_proves_that_a_scaling_was_applied() {
         let mut source = source("reports/scale-called-refused/raft.tar.gz");
         let mut log = Altered::up_to(source.evidence.log, last);
         log.patch(scaling, &WithoutIndexes).unwrap();
-        for index in skipped {
+        if let Some(index) = skipped {
             log.skip(index).unwrap();
         }
         source.evidence.log = Box::new(log);
