@@ -27,10 +27,10 @@ impl AuditCommand {
         let audit = ContinuousAudit { path, request: self.request(), metrics: server.as_ref() };
         let mut printer = FindingPrinter { lines: FindingLines::new(&self.output, self.fail_on) };
         let answer = match audit.run(&mut following, &mut printer, reporter)? {
-            Some(last) => last,
+            Some(answer) => answer,
             None => AuditAnswer::of_nothing(path)?,
         };
-        printer.lines.summary(answer.scoped_verdict(), reporter)?;
+        printer.lines.print_verdict(answer.scoped_verdict(), reporter)?;
         Ok(following.exit())
     }
 }

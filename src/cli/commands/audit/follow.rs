@@ -1,10 +1,10 @@
-//! `audit --follow` prints each finding once, and the summary at the end.
+//! `audit --follow` prints each finding once, and the verdict at the end.
 //!
-//! A replay cannot continue over several logs or an altered one. Those are audited again whenever they change.
+//! `continuous.rs` follows one server's log with a single replay. A replay cannot continue over several logs or an
+//! altered one, so this file audits those from the start whenever they change.
 
 use std::collections::HashSet;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use raftscope::audit::answer::json::FindingJson;
@@ -31,48 +31,67 @@ use crate::cli::output::format::Output;
 use crate::cli::output::pager;
 use crate::cli::output::terminal::Reporter;
 
+/// The time between two reads of the log.
 pub const INTERVAL: Duration = Duration::from_millis(500);
 
-/// Where the newest of the followed logs ended at the last look, and where it ends now.
+/// Where the newest of the followed logs ended at the previous read, and where it ends now.
 pub type LogEnds = [Option<LogEnd>; 2];
 
-/// Calls `look`, and again whenever the log has grown, until it returns an exit code or somebody presses Ctrl-C.
+/// Calls `on_change` once, and again whenever the log has changed, until it returns an exit code or a signal comes.
 pub fn on_each_change(
     interval: Duration,
     paths: &[PathBuf],
     reporter: &Reporter,
-    mut look: impl FnMut(LogEnds) -> Result<Option<Exit>, CommandError>,
+    mut on_change: impl FnMut(LogEnds) -> Result<Option<Exit>, CommandError>,
 ) -> Result<Exit, CommandError> {
     pager::never();
     let signal = StopSignal::listen()?;
-    let end = || {
-        let ends = paths.iter().map(|path| evidence::last_entry(path)).collect::<Result<Vec<_>, _>>()?;
-        Ok::<_, CommandError>(ends.into_iter().flatten().max_by_key(|end| (end.term, end.index)))
-    };
-    // Before the first look: what comes in between is looked at again.
-    let mut last = end()?;
-    let mut failure = None;
-    let mut done = look([None, last])?;
-    while done.is_none() {
+    // The end is read before the first call, so that an entry that arrives during the call counts as a change.
+    let mut previous_end = newest_end(paths)?;
+    let mut previous_failure = None;
+    let mut exit = on_change([None, previous_end])?;
+    while exit.is_none() {
         if signal.wait(interval) {
             return Ok(signal.exit());
         }
-        let looked = end().and_then(|now| {
-            done = if now == last { None } else { look([last, now])? };
-            last = now;
-            Ok(())
-        });
-        // A server may restart, or write too fast for one read.
-        let words = match looked {
+        match call_if_changed(paths, &mut previous_end, &mut on_change) {
+            Ok(requested_exit) => {
+                exit = requested_exit;
+                previous_failure = None;
+            }
             Err(error) if matches!(error.cause, Error::Output(_)) => return Err(error),
-            looked => looked.err().map(|error| error.to_string()),
-        };
-        if let Some(words) = words.as_ref().filter(|_| words != failure) {
-            reporter.warn(format!("{words}; it is tried again"));
+            // A read can fail because the server restarts, or writes too fast.
+            Err(error) => {
+                let failure = error.to_string();
+                if previous_failure.as_ref() != Some(&failure) {
+                    reporter.warn(format!("{failure}; it is tried again"));
+                }
+                previous_failure = Some(failure);
+            }
         }
-        failure = words;
     }
-    Ok(done.unwrap_or(Exit::Success))
+    Ok(exit.unwrap_or(Exit::Success))
+}
+
+/// Updates `previous_end` only if the call succeeds, so that a failed call is repeated.
+fn call_if_changed(
+    paths: &[PathBuf],
+    previous_end: &mut Option<LogEnd>,
+    on_change: &mut impl FnMut(LogEnds) -> Result<Option<Exit>, CommandError>,
+) -> Result<Option<Exit>, CommandError> {
+    let end = newest_end(paths)?;
+    if end == *previous_end {
+        return Ok(None);
+    }
+    let exit = on_change([*previous_end, end])?;
+    *previous_end = end;
+    Ok(exit)
+}
+
+/// Returns the end of the most up-to-date log, or `None` if every log is empty.
+fn newest_end(paths: &[PathBuf]) -> Result<Option<LogEnd>, Error> {
+    let ends = paths.iter().map(|path| evidence::last_entry(path)).collect::<Result<Vec<_>, _>>()?;
+    Ok(ends.into_iter().flatten().max_by_key(|end| (end.term, end.index)))
 }
 
 impl AuditCommand {
@@ -89,54 +108,66 @@ impl AuditCommand {
         if source.paths().iter().any(|path| path.as_os_str() == "-") {
             return Err(CommandError::usage("--follow cannot watch standard input; give the server's directory"));
         }
-        self.audit_each_change(source, &if reporter.is_quiet() { reporter.muted() } else { reporter.clone() })
+        let reporter = if reporter.is_quiet() { reporter.muted() } else { reporter.clone() };
+        self.audit_each_change(source, &reporter)
     }
 
     fn audit_each_change(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, CommandError> {
         follow::check_format(&self.output, "findings")?;
-        let mut last: Option<AuditAnswer> = None;
+        let mut previous: Option<AuditAnswer> = None;
         let mut findings = FindingLines::new(&self.output, self.fail_on);
         // The notes about the evidence are the same each time.
         let quiet = reporter.quieter();
         let exit = on_each_change(self.old.interval.unwrap_or(INTERVAL), source.paths(), reporter, |ends| {
-            let answer = self.ask(source, if last.is_some() { &quiet } else { reporter })?.answer;
+            let answer = self.ask(source, if previous.is_some() { &quiet } else { reporter })?.answer;
             let evidence = &answer.report().evidence;
-            if let Some(last) = &last
-                && let Some(why) = exchanged(ends, [last.report().evidence.cluster.clone(), evidence.cluster.clone()])
+            if let Some(previous) = &previous
+                && let Some(why) =
+                    why_replaced(ends, previous.report().evidence.cluster.as_deref(), evidence.cluster.as_deref())
             {
                 reporter.warn(format!("{}: {why}", evidence.path));
                 findings.feed.start_over(StartCause::Replaced);
             }
             findings.feed.forget_before(evidence.first_index.unwrap_or_default(), &answer.report().all_findings());
             findings.print_new(&answer)?;
-            if last.replace(answer).is_none() {
+            if previous.is_none() {
                 reporter.note("waiting for new entries; Ctrl-C ends with the summary");
             }
+            previous = Some(answer);
             Ok(None)
         })?;
-        if let Some(answer) = last {
-            findings.summary(answer.scoped_verdict(), reporter)?;
+        if let Some(answer) = previous {
+            findings.print_verdict(answer.scoped_verdict(), reporter)?;
         }
         Ok(exit)
     }
 }
 
-/// Why the log is another one than before. `ids` are those of the cluster.
-fn exchanged([before, now]: LogEnds, ids: [Option<Arc<str>>; 2]) -> Option<String> {
-    if let [Some(before), now] = &ids
-        && now.as_ref() != Some(before)
+/// Says why a changed log is not a continuation of the previous one, or returns `None` if it is one.
+fn why_replaced([old_end, new_end]: LogEnds, old_cluster: Option<&str>, new_cluster: Option<&str>) -> Option<String> {
+    if let Some(before) = old_cluster
+        && new_cluster != old_cluster
     {
-        let now = now.as_deref().unwrap_or("unknown");
+        let now = new_cluster.unwrap_or("unknown");
         return Some(format!("this is the log of another cluster now: its ID was {before} and is {now}"));
     }
-    let place = |end: LogEnd| (end.term, end.index);
-    // A new leader may take entries back, and adds others of a higher term. Another store can have a lower term.
-    let is_older = now.map(place) <= before.map(place) && now.map(|end| end.index) <= before.map(|end| end.index);
-    let end =
-        |end: Option<LogEnd>| end.map_or("no entry".into(), |end| format!("entry {} of term {}", end.index, end.term));
-    is_older.then(|| format!("the log was replaced: it ended with {} and ends with {}", end(before), end(now)))
+    let has_advanced = match (old_end, new_end) {
+        // A new leader can shorten the log, but raises the term. Another server's log can be longer at a lower term.
+        (Some(old), Some(new)) => new.term > old.term || new.index > old.index,
+        (None, Some(_)) => true,
+        (_, None) => false,
+    };
+    if has_advanced {
+        return None;
+    }
+    Some(format!("the log was replaced: it ended with {} and ends with {}", end_words(old_end), end_words(new_end)))
 }
 
+fn end_words(end: Option<LogEnd>) -> String {
+    end.map_or("no entry".into(), |end| format!("entry {} of term {}", end.index, end.term))
+}
+
+/// Prints the findings of a growing log, each only once.
 pub(super) struct FindingLines<'o> {
     output: &'o Output,
     fail_on: FailOn,
@@ -149,62 +180,77 @@ impl<'o> FindingLines<'o> {
         FindingLines { output, fail_on, feed: FindingFeed::default(), refusals: HarmlessRefusals::default() }
     }
 
-    pub fn summary(&self, verdict: ScopedVerdict<'_>, reporter: &Reporter) -> Result<(), CommandError> {
+    pub fn print_verdict(&self, verdict: ScopedVerdict<'_>, reporter: &Reporter) -> Result<(), Error> {
         if self.output.style.format == Format::Table {
-            return Ok(self.output.ready_text(&text::summary(verdict, &self.output.style))?);
+            return self.output.ready_text(&text::verdict(verdict, &self.output.style));
         }
-        // Each line of stdout is a finding.
+        // Each line of stdout must be a finding, so the verdict goes to stderr.
         for line in verdict.lines() {
             reporter.note(line);
         }
         Ok(())
     }
 
-    /// Prints the findings that are new. People see faults.
+    /// Prints the findings that have not been printed yet.
     pub fn print_new(&mut self, answer: &AuditAnswer) -> Result<(), Error> {
-        let report = answer.report();
-        let FindingLines { output, fail_on, feed, refusals } = self;
-        let mut is_new = |finding: &Finding| feed.is_new(finding);
-        if output.style.format != Format::Table {
-            let new = report.all_findings().into_iter().filter(|finding| is_new(finding));
-            let new: Vec<_> = new.map(|finding| FindingJson::new(finding, answer.negative_children())).collect();
-            return if new.is_empty() { Ok(()) } else { Ok(output.records(COLUMNS, &new)?) };
+        if self.output.style.format == Format::Table {
+            let text = self.new_text(answer);
+            return if text.is_empty() { Ok(()) } else { self.output.ready_text(&text) };
         }
-        let mut new: Vec<&Fault> = Vec::new();
-        let mut updates = String::new();
-        for fault in &report.faults {
-            let is_new_fault = fault.findings.first().is_some_and(&mut is_new);
-            let later = fault.later_negatives().chain(first_of_each_group(fault));
-            let later: Vec<_> = later.filter(|finding| is_new(finding)).collect();
-            if is_new_fault {
-                new.push(fault);
-                continue;
+        let mut rows = Vec::new();
+        for finding in answer.report().all_findings() {
+            if self.feed.is_new(finding) {
+                rows.push(FindingJson::new(finding, answer.negative_children()));
             }
-            for line in later.into_iter().filter_map(|finding| update_line(fault, finding)) {
-                text::line(&mut updates, 0, &line, &output.style);
+        }
+        if rows.is_empty() { Ok(()) } else { self.output.records(COLUMNS, &rows) }
+    }
+
+    /// Returns a line for each update of an earlier fault, then the new faults in full, and then the other findings.
+    /// `FindingFeed::is_new` remembers each finding that it is asked about.
+    fn new_text(&mut self, answer: &AuditAnswer) -> String {
+        let report = answer.report();
+        let style = &self.output.style;
+        let fail_on = self.fail_on;
+        let mut text = String::new();
+        let mut new_faults: Vec<&Fault> = Vec::new();
+        for fault in &report.faults {
+            let is_new_fault = fault.findings.first().is_some_and(|first| self.feed.is_new(first));
+            if is_new_fault {
+                new_faults.push(fault);
+            }
+            for finding in fault.later_negatives().chain(first_of_each_group(fault)) {
+                let is_new_finding = self.feed.is_new(finding);
+                if is_new_finding
+                    && !is_new_fault
+                    && let Some(line) = update_line(fault, finding)
+                {
+                    text::line(&mut text, 0, &line, style);
+                }
             }
         }
         if report.has_baseline {
-            updates += &baseline::comparison(&new, *fail_on);
+            text += &baseline::comparison(&new_faults, fail_on);
         }
-        let mut text = updates
-            + &text::faults(new, |fault| *fail_on == FailOn::New && fail_on.fails_by(fault), answer, &output.style);
-        let mut others: Vec<_> = report.findings.iter().filter(|finding| is_new(finding)).collect();
-        let folded = refusals.fold(&mut others, Instant::now());
-        text::others(&mut text, others, true, &output.style);
-        for sentence in &folded {
-            text::line(&mut text, 0, sentence, &output.style);
+        text += &text::faults(new_faults, |fault| fail_on == FailOn::New && fail_on.fails_by(fault), answer, style);
+
+        let mut others: Vec<_> = report.findings.iter().filter(|finding| self.feed.is_new(finding)).collect();
+        let folded_refusals = self.refusals.fold(&mut others, Instant::now());
+        text::other_findings(&mut text, others, true, style);
+        for sentence in &folded_refusals {
+            text::line(&mut text, 0, sentence, style);
         }
-        if text.is_empty() { Ok(()) } else { Ok(output.ready_text(&text)?) }
+        text
     }
 }
 
+/// Returns the first finding of each task group in a fault.
 fn first_of_each_group(fault: &Fault) -> impl Iterator<Item = &Finding> {
     let mut seen = HashSet::new();
     fault.findings.iter().filter(move |finding| finding.group.as_ref().is_some_and(|group| seen.insert(group)))
 }
 
-/// Words a later finding of a fault that was printed before.
+/// Describes a later finding of a fault that has already been printed.
 fn update_line(fault: &Fault, finding: &Finding) -> Option<String> {
     if finding.group.is_some() {
         return Some(words::finding(finding));

@@ -12,8 +12,7 @@ use raftscope::replay::{self, Purpose, StartOptions};
 use raftscope::run::auditor::{AuditAnswer, AuditRequest, AuditSource, OtherCopies, audit};
 use raftscope::support::shell::quote;
 
-use crate::cli::args::invocation::Invocation;
-use crate::cli::args::invocation::OptionId;
+use crate::cli::args::invocation::{Invocation, OptionId};
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::source::live::LiveNeed;
 use crate::cli::args::source::verdict::Verdict;
@@ -110,9 +109,9 @@ impl AuditCommand {
             return Ok(AuditOutcome { answer: AuditAnswer::of_nothing(source.path())?, preview: None });
         };
         let answer = audit(AuditSource::Replay(&mut replay), &request, &self.ledger_reporter(reporter))?;
-        let preview = self.old.preview_reconcile.then(|| ReconcilePreview::of(&mut replay, &answer)).transpose()?;
+        let preview = if self.old.preview_reconcile { Some(ReconcilePreview::of(&mut replay, &answer)?) } else { None };
         if !self.follow {
-            // To free a large state takes longer than to find what is wrong in it, and the program ends now.
+            // Freeing a large state takes longer than auditing it, and the program is about to end.
             std::mem::forget(replay);
         }
         Ok(AuditOutcome { answer, preview })
@@ -123,7 +122,7 @@ impl AuditCommand {
     }
 }
 
-/// Adds the command that works to the error of several paths, if one of them is a state that answers by itself.
+/// Suggests auditing one path alone, if several paths gave no answer and one of them has a snapshot but no log.
 fn suggest_state(error: CommandError, paths: &[PathBuf]) -> CommandError {
     let is_state = |path: &&PathBuf| {
         replay::open(path).is_ok_and(|evidence| evidence.log.bounds().is_none() && !evidence.snapshots.is_empty())

@@ -101,7 +101,7 @@ pub struct AuditCommand {
 }
 
 impl AuditCommand {
-    /// `audit --follow PATH`.
+    /// Returns the options of `audit --follow`, for `record` and `watch`.
     pub fn following(old: OldAuditFlags, replay: ReplayFlags, selection: Selection, output: Output) -> Self {
         AuditCommand {
             paths: Vec::new(),

@@ -22,7 +22,7 @@ use crate::cli::legacy::preview::ReconcilePreview;
 use crate::cli::output::terminal::Reporter;
 use crate::cli::output::{pager, streams};
 
-/// The columns of a finding in CSV. The table is in words.
+/// The columns of a finding in CSV.
 pub(super) const COLUMNS: &str = "kind severity namespace parent job group counter value min_value stored recount final_value index \
                        term entry until until_entry type ignore_flag partial last_index detail committed leader_change \
                        cause known";
@@ -43,10 +43,8 @@ impl AuditCommand {
                     output.exact_text(&preview.text())?;
                 }
                 if report.has_baseline {
-                    output.exact_text(&baseline::comparison(
-                        &answer.report().faults.iter().collect::<Vec<_>>(),
-                        fail_on,
-                    ))?;
+                    let faults: Vec<_> = answer.report().faults.iter().collect();
+                    output.exact_text(&baseline::comparison(&faults, fail_on))?;
                 }
                 output.ready_text(&text::report(answer, fail_on, self.all, &output.style))
             }
@@ -66,20 +64,20 @@ impl AuditCommand {
         }
     }
 
-    /// Says on stderr what the audit has left out, as far as the format has no place for that.
+    /// Says on stderr what the audit has left out, unless the output itself says so.
     pub(super) fn warn_of_omissions(&self, verdict: ScopedVerdict<'_>, reporter: &Reporter) {
         let format = self.output.style.format;
         // With --allow-incomplete, the exit code no longer says that evidence is missing, so even a quiet run warns.
-        let excused = if self.replay.allow_incomplete { verdict.incompleteness() } else { None };
-        let warner = if excused.is_some() { &reporter.immediate() } else { reporter };
+        let excused_gap = if self.replay.allow_incomplete { verdict.incompleteness() } else { None };
+        let gap_reporter = if excused_gap.is_some() { &reporter.immediate() } else { reporter };
         if !matches!(format, Format::Table | Format::Json) {
             for caveat in verdict.caveats() {
-                warner.warn(caveat);
+                gap_reporter.warn(caveat);
             }
-        } else if let Some(reason) = excused
+        } else if let Some(reason) = excused_gap
             && (verdict.scope.coverage.is_none() || reporter.is_quiet())
         {
-            warner.warn(format!("the evidence is incomplete: {reason}"));
+            gap_reporter.warn(format!("the evidence is incomplete: {reason}"));
         }
         if format != Format::Table {
             for omission in verdict.omissions() {
@@ -107,22 +105,23 @@ impl AuditCommand {
         Ok(())
     }
 
-    /// Shortens the lists of an answer whose verdict is known.
+    /// Applies `--limit` to the lists of an answer, without changing its verdict. `rows` limits NDJSON and CSV.
     pub(super) fn apply_limit(&self, answer: &mut AuditAnswer, reporter: &Reporter) {
         let Some(mut limit) = self.selection.limit else { return };
         let format = self.output.style.format;
         if matches!(format, Format::Ndjson | Format::Csv) {
             return;
         }
-        let whole = answer.report();
-        if limit == 0 && matches!(format, Format::Junit | Format::Sarif) && whole.verdict != AuditVerdict::Clean {
+        let report = answer.report();
+        if limit == 0 && matches!(format, Format::Junit | Format::Sarif) && report.verdict != AuditVerdict::Clean {
             reporter.note("--limit 0 counts as 1 here, because an empty report would look like a success");
             limit = 1;
         }
         let lists_all = self.all || !matches!(format, Format::Table | Format::Sarif);
-        let findings = whole.findings.iter().filter(|finding| lists_all || self.fail_on.lists(finding)).count();
-        for (all, noun) in [(whole.faults.len(), "fault"), (findings, "other finding")] {
-            if let left_out @ 1.. = all.saturating_sub(limit) {
+        let findings = report.findings.iter().filter(|finding| lists_all || self.fail_on.lists(finding)).count();
+        for (count, noun) in [(report.faults.len(), "fault"), (findings, "other finding")] {
+            if count > limit {
+                let left_out = count - limit;
                 let verb = if left_out == 1 { "is" } else { "are" };
                 reporter.note(format!("{} {verb} not listed because of --limit", counted(left_out, noun)));
             }
@@ -130,15 +129,17 @@ impl AuditCommand {
         answer.shorten(limit, self.fail_on);
     }
 
-    /// In NDJSON and CSV, each finding is a row. A limit keeps those that fail the audit before the others.
+    /// Returns the rows of NDJSON and CSV, one for each finding. `--limit` keeps the findings that fail the audit first,
+    /// and then the most severe ones.
     fn rows<'a>(&self, answer: &'a AuditAnswer, reporter: &Reporter) -> Vec<&'a Finding> {
         let mut rows = answer.rows(&self.request().plan);
         let limit = self.selection.max_rows();
         if rows.len() > limit {
             reporter.note(format!("--limit leaves out {}", counted(rows.len() - limit, "finding")));
             let faults = answer.listed().faults.iter().filter(|fault| self.fail_on.fails_by(fault));
-            let new = faults.flat_map(|fault| &fault.findings).filter(|finding| !finding.known);
-            let failing: BTreeSet<_> = new.map(|finding| (finding.at.index, Fingerprint::of(finding))).collect();
+            let new_findings = faults.flat_map(|fault| &fault.findings).filter(|finding| !finding.known);
+            let failing: BTreeSet<_> =
+                new_findings.map(|finding| (finding.at.index, Fingerprint::of(finding))).collect();
             rows.sort_by_cached_key(|finding| {
                 let fails =
                     self.fail_on.fails(finding) || failing.contains(&(finding.at.index, Fingerprint::of(finding)));

@@ -1,4 +1,4 @@
-//! The summary of one job in words, for `audit JOB`.
+//! Explains each count in the summary of one job, for `audit JOB`.
 
 use raftscope::audit::answer::summary::{CountKind, ExplainedCount, ExplainedSummary};
 use raftscope::audit::words::job_name;

@@ -1,4 +1,4 @@
-//! The audit's report in words.
+//! Lays out the audit's report as text: the faults, then the other findings, and then the verdict.
 
 use std::fmt::Write;
 
@@ -14,12 +14,12 @@ use raftscope::run::auditor::AuditAnswer;
 use crate::cli::output::terminal;
 
 /// Longer lines are hard to read.
-const LONGEST: usize = 100;
+const MAX_WIDTH: usize = 100;
 
-/// Of the findings under one heading, without `--all`.
-const SHOWN: usize = 5;
+/// Without `--all`, a heading lists at most this many findings.
+const MAX_FINDINGS: usize = 5;
 
-/// The report in words. The totals stand at the end, and also at the top if that has scrolled away by then.
+/// Returns the whole report. The verdict is at the end, and also at the top if the report is longer than the screen.
 pub fn report(answer: &AuditAnswer, fail_on: FailOn, all: bool, style: &Style) -> String {
     let report = answer.listed();
     let has_known_faults = fail_on == FailOn::New || report.has_baseline;
@@ -31,35 +31,34 @@ pub fn report(answer: &AuditAnswer, fail_on: FailOn, all: bool, style: &Style) -
     if all {
         text += &repeated_negatives(answer, style);
     }
-    for fault in report.faults.iter().filter(|fault| !fault.wrong_now && !all) {
-        let summary = format!("{}: {}", fault.ending(), words::summary(fault));
-        text += &hanging(&visible(&summary), style.width.map(|width| width.min(LONGEST))).join("\n");
-        text.push('\n');
-    }
     if !all && report.faults.iter().any(|fault| !fault.wrong_now) {
+        for fault in report.faults.iter().filter(|fault| !fault.wrong_now) {
+            let summary = format!("{}: {}", fault.ending(), words::summary(fault));
+            text += &hanging(&visible(&summary), style.width.map(|width| width.min(MAX_WIDTH))).join("\n");
+            text.push('\n');
+        }
         text.push('\n');
     }
     let listed = report.findings.iter().filter(|finding| all || fail_on.lists(finding));
-    // With --limit, a note says how many findings are left out, and this list would count too few.
-    others(&mut text, listed, all || answer.report().findings.len() > report.findings.len(), style);
+    // If --limit has removed findings, a note counts them. A second count in this list would be too low.
+    let is_limited = answer.report().findings.len() > report.findings.len();
+    other_findings(&mut text, listed, all || is_limited, style);
     if let Some(job) = answer.job_summary() {
         text += &super::summary::text(job, style);
     }
-    let totals = summary(answer.scoped_verdict(), style);
-    match terminal::height().filter(|_| style.width.is_some()) {
-        Some(height) if text.lines().count() >= height => format!("{totals}\n{text}{totals}"),
-        _ => text + &totals,
-    }
+    let totals = verdict(answer.scoped_verdict(), style);
+    let fills_screen = style.width.is_some() && terminal::height().is_some_and(|height| text.lines().count() >= height);
+    if fills_screen { format!("{totals}\n{text}{totals}") } else { text + &totals }
 }
 
-/// The audit's report as text, without the healed faults, which appear only in the totals. If `open_problems` is given,
+/// Returns the report for the front page, where healed faults appear only in the totals. If `open_problems` is given,
 /// as in `2 errors`, the totals mention it so that they do not read as an all-clear.
 pub fn overview(answer: &AuditAnswer, open_problems: Option<&str>, style: &Style) -> String {
     let verdict = answer.scoped_verdict();
     let report = answer.report();
     let mut text = faults(report.faults.iter().filter(|fault| fault.wrong_now), |_| false, answer, style);
     text += &hint(report, style);
-    others(&mut text, report.findings.iter().filter(|finding| FailOn::default().lists(finding)), false, style);
+    other_findings(&mut text, report.findings.iter().filter(|finding| FailOn::default().lists(finding)), false, style);
     let lines = match open_problems {
         Some(problems) if verdict.is_all_clear() => vec![format!("Open now: {problems}. {}", verdict.details())],
         Some(problems) => vec![format!("Open now: {problems}."), verdict.totals()],
@@ -91,7 +90,7 @@ fn hint(report: &AuditReport, style: &Style) -> String {
     text + "\n"
 }
 
-/// A paragraph or a few for each fault. Several with one cause share its explanation.
+/// Explains each fault in a few paragraphs. Faults with the same cause share its explanation.
 pub fn faults<'f>(
     faults: impl IntoIterator<Item = &'f Fault>,
     is_new: impl Fn(&Fault) -> bool,
@@ -107,11 +106,12 @@ pub fn faults<'f>(
             (true, true) => ("!", Tone::Doubtful),
             (false, _) => (ending.as_str(), Tone::Dim),
         };
-        let mut first = String::new();
+        // The sign is painted after the line is wrapped, because the codes of its colour would count as columns.
+        let mut headline = String::new();
         let mark = if is_new(fault) { "new: " } else { "" };
-        line(&mut first, 2, &format!("{sign} {mark}{}", words.headline), style);
+        line(&mut headline, 2, &format!("{sign} {mark}{}", words.headline), style);
         text.push_str(&table::painted(sign, tone, style.color));
-        text.push_str(first.trim_start().strip_prefix(sign).unwrap_or(&first));
+        text.push_str(headline.trim_start().strip_prefix(sign).unwrap_or(&headline));
         line(&mut text, 2, &words.since, style);
         for part in [&words.explanation, &words.remedy].into_iter().filter(|part| !part.is_empty()) {
             text.push('\n');
@@ -124,14 +124,19 @@ pub fn faults<'f>(
     text
 }
 
-/// Findings about anything else than counts, under their headings.
-pub fn others<'f>(text: &mut String, findings: impl IntoIterator<Item = &'f Finding>, all: bool, style: &Style) {
+/// Adds the findings that are not about counts, under their headings.
+pub fn other_findings<'f>(
+    text: &mut String,
+    findings: impl IntoIterator<Item = &'f Finding>,
+    all: bool,
+    style: &Style,
+) {
     let heading = |finding: &Finding| words::heading(finding.kind);
     let mut findings: Vec<&Finding> = findings.into_iter().collect();
     findings.sort_by_key(|finding| heading(finding));
     for findings in findings.chunk_by(|a, b| heading(a) == heading(b)) {
         line(text, 0, &format!("{}:", findings.first().map_or("", |finding| heading(finding))), style);
-        let shown = if all { findings.len() } else { SHOWN };
+        let shown = if all { findings.len() } else { MAX_FINDINGS };
         for finding in findings.iter().take(shown) {
             line(text, 2, &words::finding(finding), style);
         }
@@ -142,8 +147,8 @@ pub fn others<'f>(text: &mut String, findings: impl IntoIterator<Item = &'f Find
     }
 }
 
-/// The last lines of the report.
-pub fn summary(verdict: ScopedVerdict<'_>, style: &Style) -> String {
+/// Returns the last lines of the report.
+pub fn verdict(verdict: ScopedVerdict<'_>, style: &Style) -> String {
     let mut text = String::new();
     for sentences in verdict.lines() {
         line(&mut text, 0, &sentences, style);
@@ -153,12 +158,18 @@ pub fn summary(verdict: ScopedVerdict<'_>, style: &Style) -> String {
 
 /// Adds sentences in wrapped lines. A line without an indent is wrapped only on a terminal.
 pub(super) fn line(text: &mut String, indent: usize, words: &str, style: &Style) {
-    let longest = if indent == 0 && style.width.is_none() { usize::MAX } else { LONGEST };
+    let longest = if indent == 0 && style.width.is_none() { usize::MAX } else { MAX_WIDTH };
     let width = style.width.map_or(longest, |width| width.min(longest)).saturating_sub(indent).max(20);
-    // Commands are copied, so they stay in one line.
-    let joined = |(i, part): (usize, &str)| if i % 2 == 1 { part.replace(' ', "\u{a0}") } else { part.to_owned() };
-    let words = visible(words).split('`').enumerate().map(joined).collect::<Vec<_>>().join("`");
-    for line in wrapped(&words, Some(width)) {
+    for line in wrapped(&with_unbreakable_commands(&visible(words)), Some(width)) {
         let _ = writeln!(text, "{:indent$}{}", "", line.replace('\u{a0}', " "));
     }
+}
+
+/// Replaces the spaces between backticks with no-break spaces. People copy commands, so each must stay on one line.
+fn with_unbreakable_commands(text: &str) -> String {
+    let mut parts: Vec<String> = text.split('`').map(str::to_owned).collect();
+    for command in parts.iter_mut().skip(1).step_by(2) {
+        *command = command.replace(' ', "\u{a0}");
+    }
+    parts.join("`")
 }

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use raftscope::doctor::{Doctor, DoctorReport, IncidentWatch};
+use raftscope::error::Error;
 use raftscope::render::Format;
 use raftscope::render::metrics::Observation;
 use raftscope::run::auditor::continuous::{GrowingLog, Turn};
@@ -24,7 +25,7 @@ impl DoctorCommand {
             return Err(CommandError::usage("--format prometheus prints once; with --follow, use --metrics-listen"));
         }
         check_format(&self.output, "problems")?;
-        let rows = &self.selection;
+        let selection = &self.selection;
         let reporter = &reporter.immediate();
         let plan = self.replay.follow_plan(&self.selection)?;
         let mut following = self.replay.follow(path, plan, reporter)?;
@@ -34,18 +35,20 @@ impl DoctorCommand {
         let mut watch = IncidentWatch::new(path.to_owned());
         while let Some(mut replay) = following.start()? {
             if feed.is_none() {
-                rows.filter.check(&replay.evidence)?;
+                selection.filter.check(&replay.evidence)?;
             }
-            let heard = if self.all { replay.since().unwrap_or_default().prev() } else { Index(u64::MAX) };
-            let feed = feed.get_or_insert_with(|| ProblemFeed::after(heard));
+            // Problems that have ended by this entry are not printed.
+            let skipped_until = if self.all { replay.since().unwrap_or_default().prev() } else { Index(u64::MAX) };
+            let feed = feed.get_or_insert_with(|| ProblemFeed::after(skipped_until));
             feed.start_over(following.cause());
             watch.start_over(following.cause(), &replay);
             let mut doctor = Doctor::new(&replay, &bodies);
-            // The metrics quote the same problems.
+            // The metrics quote the same problems, and must never hold a secret.
             if server.is_none() {
                 doctor.set_secret_values(self.output.secret_values());
             }
-            let mut auditor = Auditor::start(AuditRequest::new(&rows.filter, &rows.types), &replay, &bodies, None)?;
+            let mut auditor =
+                Auditor::start(AuditRequest::new(&selection.filter, &selection.types), &replay, &bodies, None)?;
             let mut faults = Vec::new();
             while let Some(turn) =
                 following.advance_or_wait(&mut replay, &mut auditor.subscribers(&mut [&mut doctor]))?
@@ -58,9 +61,9 @@ impl DoctorCommand {
                 }
                 auditor.renew_faults(&mut faults, replay.state());
                 let mut report = watch.diagnose(&mut doctor, &faults, &replay);
-                ProblemSource::Log(&replay).select(&mut report, &rows.filter)?;
+                ProblemSource::Log(&replay).select(&mut report, &selection.filter)?;
                 if let Some(server) = &server {
-                    let observation = Observation::of_replay(report.clone(), &doctor, &replay, &rows.filter);
+                    let observation = Observation::of_replay(report.clone(), &doctor, &replay, &selection.filter);
                     server.publish(Some(observation), following.failed_reads());
                 }
                 report.problems = feed.news(report.problems, report.at);
@@ -70,19 +73,19 @@ impl DoctorCommand {
         Ok(following.exit())
     }
 
-    fn print_news(&self, news: &DoctorReport, reporter: &Reporter) -> Result<(), CommandError> {
-        match self.output.style.format {
-            _ if news.problems.is_empty() => Ok(()),
-            Format::Table => {
-                let mut words = ProblemText::new(news, &self.output.style).with_full_times();
-                if reporter.is_verbose() {
-                    words.keep_everything();
-                }
-                words.resolved();
-                words.news();
-                Ok(self.output.ready_text(&words.text)?)
-            }
-            _ => Ok(self.output.records(COLUMNS, &news.problems)?),
+    fn print_news(&self, news: &DoctorReport, reporter: &Reporter) -> Result<(), Error> {
+        if news.problems.is_empty() {
+            return Ok(());
         }
+        if self.output.style.format != Format::Table {
+            return self.output.records(COLUMNS, &news.problems);
+        }
+        let mut page = ProblemText::new(news, &self.output.style).with_full_times();
+        if reporter.is_verbose() {
+            page.set_verbose();
+        }
+        page.ended_incidents();
+        page.news();
+        self.output.ready_text(&page.text)
     }
 }

@@ -13,13 +13,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use raftscope::audit::report::AuditVerdict;
 use raftscope::cluster::words::counted;
 use raftscope::doctor::{DoctorReport, GateOutcome, GateVerdict, Mark, Problem};
 use raftscope::error::Error;
 use raftscope::query::filter::Filter;
-use raftscope::render::Format;
 use raftscope::render::metrics::{self, Observation};
+use raftscope::render::{Format, Style};
+use raftscope::replay::Replay;
 use raftscope::run::auditor::AuditRequest;
 use raftscope::run::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, UnmatchedId, diagnose};
 use raftscope::types::Index;
@@ -27,14 +27,13 @@ use serde::Serialize;
 
 use super::follow::metrics::MetricsFlags;
 use crate::cli::args::ask::AskFlags;
-use crate::cli::args::invocation::Invocation;
-use crate::cli::args::invocation::OptionId;
+use crate::cli::args::invocation::{Invocation, OptionId};
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::{EarlierFailure, GateOptions, LiveAnswer, LiveFlag, LiveNeed, LiveOrigin};
 use crate::cli::args::source::verdict::Verdict;
-use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest};
+use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest, ledger, pipe};
 use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::{Output, formats_and_metrics};
@@ -89,6 +88,7 @@ pub struct DoctorCommand {
     /// Nomad's answer to `POST /v1/jobs`, or the output of `nomad job run -detach`.
     #[arg(long, value_name = "FILE", requires = "wait")]
     submitted: Option<PathBuf>,
+    /// The outcome of `--wait`.
     #[arg(skip)]
     gate: Option<GateVerdict>,
     #[command(flatten)]
@@ -104,8 +104,12 @@ pub struct DoctorCommand {
 }
 
 fn time_limit(text: &str) -> Result<Duration, &'static str> {
-    let limit = if text == "0" { Some(jiff::SignedDuration::ZERO) } else { text.parse().ok() };
-    limit.and_then(|limit| limit.try_into().ok()).ok_or("give a time with its unit, such as 90s or 10m")
+    const ADVICE: &str = "give a time with its unit, such as 90s or 10m";
+    if text == "0" {
+        return Ok(Duration::ZERO);
+    }
+    let limit: jiff::SignedDuration = text.parse().map_err(|_| ADVICE)?;
+    limit.try_into().map_err(|_| ADVICE)
 }
 
 impl DoctorCommand {
@@ -127,27 +131,34 @@ impl DoctorCommand {
             request.or_cluster(&self.live, LiveNeed::Diagnosis).resolve(&mut self.selection, reporter)?
         };
         self.warn_of_unused_options(&source, reporter);
-        let path = source.path();
         if self.follow {
             source.look_up_name(&self.selection, reporter)?;
-            return self.follow_log(path, reporter);
+            return self.follow_log(source.path(), reporter);
         }
-        if let Some(ledger) = source.ledger() {
-            let span = &crate::cli::args::source::ledger::asked_span(ledger, &self.selection, &self.replay, reporter)?;
-            let stored = DiagnosisSource::Ledger { ledger, span, has_ended_too: self.all };
+        let verdict = if let Some(file) = source.ledger() {
+            let span = &ledger::asked_span(file, &self.selection, &self.replay, reporter)?;
+            let stored = DiagnosisSource::Ledger { ledger: file, span, has_ended_too: self.all };
             let diagnosis = diagnose(stored, &self.question(&source), reporter)?;
-            return Ok(source.exit(self.print(diagnosis, LiveDetails::default(), reporter)?));
-        }
+            self.print(diagnosis, LiveDetails::default(), reporter)?
+        } else {
+            self.answer_from_replay(&source, reporter)?
+        };
+        Ok(source.exit(verdict))
+    }
+
+    /// Prints the diagnosis of a log, a backup or a running cluster.
+    fn answer_from_replay(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Verdict, CommandError> {
+        let path = source.path();
         let mut live = LiveDetails { origin: source.cluster().and_then(LiveAnswer::origin), earlier_failure: None };
         let replay = source.start_replay(&self.selection, ReplayRequest::HISTORY, reporter);
         let Some(mut replay) = replay.inspect_err(|_| live.note_origin(reporter))? else {
-            return Ok(source.exit(self.print(self.without_evidence(path), live, reporter)?));
+            return self.print(self.without_evidence(path), live, reporter);
         };
         let everything = Filter::default();
         let request = AuditRequest::new(&everything, &self.selection.types);
         let mut diagnosis = diagnose(
             DiagnosisSource::Log { replay: &mut replay, request, companion: None },
-            &self.question(&source),
+            &self.question(source),
             reporter,
         )?;
         diagnosis.report.answer.gate = self.gate.clone();
@@ -161,19 +172,16 @@ impl DoctorCommand {
         for reason in replay.reached.reasons() {
             reporter.warn(reason);
         }
-        if self.all && replay.base.index() > Index(0) {
-            let has_earlier_entries = replay.holdings.bounds.is_some_and(|(first, _)| first < replay.base.index());
-            let hint = if has_earlier_entries { "; an older backup with --backup FILE can show more" } else { "" };
-            reporter
-                .note(format!("most problems that ended before entry {} are not listed{hint}", replay.base.index()));
+        if self.all {
+            note_problems_before_base(&replay, reporter);
         }
         let verdict = self.print(diagnosis, live, reporter);
         if self.output.style.format == Format::Table && matches!(verdict, Ok(Verdict::Findings)) {
-            crate::cli::args::source::pipe::explain_suggestions(path, reporter);
+            pipe::explain_suggestions(path, reporter);
         }
-        // To free a large state takes a while, and the program ends now.
+        // Freeing a large state takes a while, and the program is about to end.
         std::mem::forget(replay);
-        Ok(source.exit(verdict?))
+        verdict
     }
 
     fn warn_of_unused_options(&self, source: &EvidenceSource, reporter: &Reporter) {
@@ -211,24 +219,24 @@ impl DoctorCommand {
         }
     }
 
-    /// The name must have been looked up already.
+    /// The operand NAME must already have been resolved into the selection.
     fn question<'q>(&'q self, source: &'q EvidenceSource) -> DiagnosisQuestion<'q> {
-        let rows = &self.selection;
+        let selection = &self.selection;
         let wants_metrics = self.output.wants_metrics;
         DiagnosisQuestion {
-            filter: &rows.filter,
+            filter: &selection.filter,
             path: source.path(),
             wants_stops: false,
             secret_values: self.output.secret_values(),
             wants_summary: !wants_metrics,
             wants_metrics,
-            id: rows.id.get().map(|id| &id.prefix),
+            id: selection.id.get().map(|id| &id.prefix),
             wants_earlier_pages: self.all,
             checks: source.checks(),
         }
     }
 
-    /// The metrics carry the verdict. A failure would keep cron from publishing them just when they matter.
+    /// Always succeeds, because a failure would keep cron from publishing the metrics just when they matter.
     fn print_metrics(&self, observation: &Observation) -> Result<Verdict, CommandError> {
         let limit = self.metrics.limit().min(self.selection.max_rows());
         self.output.ready_text(&metrics::text(observation, limit)?)?;
@@ -242,13 +250,17 @@ impl DoctorCommand {
         reporter: &Reporter,
     ) -> Result<Verdict, CommandError> {
         let id = self.selection.id.get();
-        if let Some(id) = id.filter(|_| diagnosis.unmatched_id == Some(UnmatchedId::Unknown)) {
+        if let Some(id) = id
+            && diagnosis.unmatched_id == Some(UnmatchedId::Unknown)
+        {
             live.note_origin(reporter);
             return Err(id.refusal());
         }
-        let has_line = matches!(self.output.style.format, Format::Table | Format::Json) && !self.output.wants_metrics;
-        if let Some(limits) =
-            diagnosis.report.coverage.as_ref().filter(|limits| !has_line && !limits.short_text.is_empty())
+        let states_limits =
+            matches!(self.output.style.format, Format::Table | Format::Json) && !self.output.wants_metrics;
+        if !states_limits
+            && let Some(limits) = &diagnosis.report.coverage
+            && !limits.short_text.is_empty()
         {
             reporter.warn(limits.short_text.as_str());
         }
@@ -259,18 +271,53 @@ impl DoctorCommand {
         let listing = ProblemListing { all: self.all || id.is_some(), limit: self.selection.limit, live };
         match (listing.print(diagnosis, &self.output, reporter), &self.gate) {
             // `halt` in a jq expression must not turn a failed deploy into a success.
-            (Err(CommandError { cause: Error::Halt(0), .. }), Some(gate)) => Ok(verdict_of(gate)),
+            (Err(CommandError { cause: Error::Halt(0), .. }), Some(gate)) => Ok(verdict_of_gate(gate)),
             (printed, _) => printed,
         }
     }
 }
 
-fn verdict_of(gate: &GateVerdict) -> AuditVerdict {
-    match gate.outcome {
-        GateOutcome::Passed => AuditVerdict::Clean,
-        GateOutcome::Failed => AuditVerdict::Findings,
-        GateOutcome::Unknown => AuditVerdict::Inconclusive,
+fn note_problems_before_base(replay: &Replay, reporter: &Reporter) {
+    let base = replay.base.index();
+    if base == Index(0) {
+        return;
     }
+    let has_earlier_entries = replay.holdings.bounds.is_some_and(|(first, _)| first < base);
+    let hint = if has_earlier_entries { "; an older backup with --backup FILE can show more" } else { "" };
+    reporter.note(format!("most problems that ended before entry {base} are not listed{hint}"));
+}
+
+fn verdict_of_report(report: &DoctorReport) -> Verdict {
+    match &report.answer.gate {
+        Some(gate) => verdict_of_gate(gate),
+        None if report.problems.iter().any(Problem::is_open_error) => Verdict::Findings,
+        None if report.is_answered() && report.is_examined => Verdict::Clean,
+        None => Verdict::Inconclusive,
+    }
+}
+
+fn verdict_of_gate(gate: &GateVerdict) -> Verdict {
+    match gate.outcome {
+        GateOutcome::Passed => Verdict::Clean,
+        GateOutcome::Failed => Verdict::Findings,
+        GateOutcome::Unknown => Verdict::Inconclusive,
+    }
+}
+
+/// Prints the outcome of `--wait`: before the table, or on stderr for the other formats.
+fn print_gate(gate: &GateVerdict, output: &Output, reporter: &Reporter) -> Result<(), Error> {
+    let has_passed = verdict_of_gate(gate) == Verdict::Clean;
+    if has_passed && reporter.is_quiet() {
+        return Ok(());
+    }
+    if output.style.format == Format::Table {
+        output.text(&format!("{}\n\n", gate.text))?;
+    } else if has_passed {
+        reporter.note(gate.text.as_str());
+    } else {
+        reporter.warn(gate.text.as_str());
+    }
+    Ok(())
 }
 
 /// What a running cluster adds to a diagnosis.
@@ -297,22 +344,23 @@ struct DoctorDocument<'d> {
     earlier_failure: Option<&'d EarlierFailure>,
 }
 
-/// Which problems of a diagnosis are printed.
+/// Prints a diagnosis, with the problems that `--all` and `--limit` choose.
 #[derive(Default)]
 pub(super) struct ProblemListing<'l> {
-    /// Also the problems that ended, and every problem of an incident.
+    /// True to list the problems that ended too, and every problem of an incident.
     pub all: bool,
     pub limit: Option<usize>,
     pub live: LiveDetails<'l>,
 }
 
 impl ProblemListing<'_> {
+    /// Prints the diagnosis, and returns its verdict.
     pub fn print(
         &self,
         diagnosis: ClusterDiagnosis,
         output: &Output,
         reporter: &Reporter,
-    ) -> Result<AuditVerdict, CommandError> {
+    ) -> Result<Verdict, CommandError> {
         let ClusterDiagnosis { mut report, unlisted, since, unmatched_id, .. } = diagnosis;
         if let Some(UnmatchedId::PageOf(object)) = unmatched_id {
             reporter.warn(format!("that page is named after {object}, but the evidence shows no problem of it"));
@@ -326,25 +374,20 @@ impl ProblemListing<'_> {
         if earlier_failure.is_some() && !is_table && output.style.format != Format::Json {
             reporter.note("this format has only problems; use --json to see the output of the earlier failure");
         }
-        let verdict = match &report.answer.gate {
-            Some(gate) => verdict_of(gate),
-            None if report.problems.iter().any(Problem::is_open_error) => AuditVerdict::Findings,
-            None if report.is_answered() && report.is_examined => AuditVerdict::Clean,
-            None => AuditVerdict::Inconclusive,
-        };
-        match &report.answer.gate {
-            Some(_) if reporter.is_quiet() && verdict == AuditVerdict::Clean => {}
-            Some(gate) if is_table => output.text(&format!("{}\n\n", gate.text))?,
-            Some(gate) if verdict == AuditVerdict::Clean => reporter.note(gate.text.as_str()),
-            Some(gate) => reporter.warn(gate.text.as_str()),
-            None => {}
+        let verdict = verdict_of_report(&report);
+        if let Some(gate) = &report.answer.gate {
+            print_gate(gate, output, reporter)?;
         }
         if let Some(summary) = &report.answer.summary
             && !is_table
         {
             reporter.note(summary);
         }
-        let is_in_range = |problem: &Problem| problem.until.is_none_or(|until| Some(until.index) >= since);
+        // A table keeps the ended problems even without --all, because its totals count them.
+        let is_in_range = |problem: &Problem| match (problem.until, since) {
+            (Some(until), Some(since)) => until.index >= since,
+            _ => true,
+        };
         report.problems.retain(|problem| problem.open || ((self.all || is_table) && is_in_range(problem)));
         let limit = self.limit.unwrap_or(usize::MAX);
         let mut tally = ProblemTally::new(&report, unlisted, limit, self.all);
@@ -359,40 +402,20 @@ impl ProblemListing<'_> {
             }
         }
         match output.style.format {
-            Format::Table if reporter.is_quiet() && (!report.is_examined || verdict == AuditVerdict::Clean) => {}
+            Format::Table if reporter.is_quiet() && (!report.is_examined || verdict == Verdict::Clean) => {}
             Format::Table if !report.is_examined => {
-                let mut words = ProblemText::new(&report, &output.style);
-                words.summary();
-                output.ready_text(&words.text)?;
+                let mut page = ProblemText::new(&report, &output.style);
+                page.summary();
+                output.ready_text(&page.text)?;
             }
             Format::Table if is_empty => {
                 output.text("There are no entries to examine, so there is no diagnosis.\n")?;
             }
             Format::Table => {
-                let mut words = ProblemText::new(&report, &output.style);
-                if reporter.is_verbose() {
-                    words.keep_everything();
-                } else {
-                    words.fold_repeats();
-                }
-                if !reporter.is_quiet() {
-                    words.summary();
-                }
-                words.earlier_output(earlier_failure);
-                words.open(self.all);
-                if self.all {
-                    words.resolved();
-                }
-                if reporter.is_verbose() {
-                    words.text += &node_tables::text(&report.problems, &output.style)?;
-                    words.last_lines(earlier_failure);
-                    words.reasoning(self.all);
-                }
-                words.totals(&tally);
-                output.ready_text(&words.text)?;
+                output.ready_text(&self.text(&report, &tally, &output.style, reporter)?)?;
                 // After a rollback, no error is open, and the totals alone would read as a success.
                 if let Some(gate) = &report.answer.gate
-                    && verdict != AuditVerdict::Clean
+                    && verdict != Verdict::Clean
                     && !report.problems.iter().any(Problem::is_open_error)
                 {
                     output.text(&format!("\n{}", gate.text))?;
@@ -402,5 +425,36 @@ impl ProblemListing<'_> {
             _ => output.records(COLUMNS, &report.problems)?,
         }
         Ok(verdict)
+    }
+
+    fn text(
+        &self,
+        report: &DoctorReport,
+        tally: &ProblemTally,
+        style: &Style,
+        reporter: &Reporter,
+    ) -> Result<String, Error> {
+        let earlier_failure = self.live.earlier_failure.as_ref();
+        let mut page = ProblemText::new(report, style);
+        if reporter.is_verbose() {
+            page.set_verbose();
+        } else {
+            page.fold_repeats();
+        }
+        if !reporter.is_quiet() {
+            page.summary();
+        }
+        page.earlier_output(earlier_failure);
+        page.open_incidents(self.all);
+        if self.all {
+            page.ended_incidents();
+        }
+        if reporter.is_verbose() {
+            page.text += &node_tables::text(&report.problems, style)?;
+            page.last_lines(earlier_failure);
+            page.reasoning(self.all);
+        }
+        page.totals(tally);
+        Ok(page.text)
     }
 }

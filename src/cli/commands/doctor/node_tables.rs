@@ -1,13 +1,12 @@
-//! Lays out the comparison of each unplaced group with the nodes.
+//! For each task group that cannot be placed, lays out a table of what the nodes lack.
 
 use raftscope::doctor::{NodeTableRow, Problem};
+use raftscope::error::Error;
 use raftscope::render::table::{Heading, Table};
 use raftscope::render::text::visible;
 use raftscope::render::{Cell, Style};
 
-use crate::cli::error::CommandError;
-
-pub fn text(problems: &[Problem], style: &Style) -> Result<String, CommandError> {
+pub fn text(problems: &[Problem], style: &Style) -> Result<String, Error> {
     let headings =
         ["nodes", "unmet need", "what they have"].map(|text| Heading { text, is_number: false, is_spare: false });
     let mut text = String::new();

@@ -20,7 +20,7 @@ pub fn take_from(views: &mut [IncidentView<'_>]) -> Vec<RetryCommand> {
                     view.hints.extend(retry.state.map(ProblemHint::plain));
                     commands.push(RetryCommand { command, note: retry.note });
                 }
-                other => view.hints.push(other),
+                hint => view.hints.push(hint),
             }
         }
     }

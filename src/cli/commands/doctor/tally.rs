@@ -18,7 +18,7 @@ pub struct ProblemTally {
 }
 
 impl ProblemTally {
-    /// The filter has removed `filtered` open problems from the report, and the limit has not been applied yet.
+    /// `filtered` is the number of open problems that the filter has removed. The limit must not have been applied yet.
     pub fn new(report: &DoctorReport, filtered: usize, limit: usize, lists_ended: bool) -> Self {
         let cut = report.problems.get(limit..).unwrap_or_default();
         let cut_open = cut.iter().filter(|problem| problem.open).count();

@@ -1,4 +1,8 @@
-//! Lays out the views of incidents for a terminal or a pipe.
+//! Lays out a diagnosis as text, for a terminal or a pipe.
+//!
+//! The library groups problems into incidents, and puts each into words as an `IncidentView`. An incident can have a
+//! *lead*, the problem that its headline describes, and *members*, which are listed below it. `IncidentDetail` says
+//! how much of an incident is shown, so that the open incidents can be shortened to fit the screen.
 
 use raftscope::cluster::words::{self, counted};
 use raftscope::doctor::{
@@ -16,23 +20,24 @@ use crate::cli::args::source::live::EarlierFailure;
 use crate::cli::output::terminal;
 
 /// Longer lines are hard to read.
-const LONGEST: usize = 120;
-/// Without `--all`, an incident lists up to `PER_INCIDENT` problems. If it has more, it lists up to `NAMES` names
-/// instead.
-const PER_INCIDENT: usize = 4;
-const NAMES: usize = 3;
+const MAX_WIDTH: usize = 120;
+/// Without `--all`, an incident lists at most this many problems or repairs. If it has more problems, it gives names.
+const MAX_PROBLEMS: usize = 4;
+/// An incident that does not list its problems gives at most this many names or reasons.
+const MAX_NAMES: usize = 3;
 /// The hints for the jobs of one incident are much alike, so it lists only this many without `--all`.
-const HINTS: usize = 2;
+const MAX_HINTS: usize = 2;
 /// A list of headlines counts the incidents beyond this number.
-const HEADLINES: usize = 12;
+const MAX_HEADLINES: usize = 12;
 
+/// Builds the text of a diagnosis. Most methods append one part to `text`.
 pub struct ProblemText<'t> {
     report: &'t DoctorReport,
     style: &'t Style,
     clock: ViewClock,
     is_verbose: bool,
     folds_repeats: bool,
-    /// The rows that commands and quoted lines take beyond their first.
+    /// The extra rows of the screen that long commands and quoted lines take, because they are not wrapped.
     continued_rows: usize,
     pub text: String,
 }
@@ -50,13 +55,13 @@ impl<'t> ProblemText<'t> {
         }
     }
 
-    /// For output that has no totals, which would give the date and the zone.
+    /// Gives every time its date and zone, for output that has no totals to state them.
     pub fn with_full_times(self) -> Self {
         ProblemText { clock: ViewClock { today: None, ..self.clock }, ..self }
     }
 
-    /// Keeps the lines that seldom matter, and the entries of a running cluster.
-    pub fn keep_everything(&mut self) {
+    /// Keeps the lines that seldom matter, and cites entries even for a running cluster.
+    pub fn set_verbose(&mut self) {
         self.is_verbose = true;
         self.clock.cites_entries = true;
     }
@@ -96,7 +101,8 @@ impl<'t> ProblemText<'t> {
         views
     }
 
-    pub fn open(&mut self, all: bool) {
+    /// Adds the open incidents. Without `all`, they are shortened if they do not fit the screen.
+    pub fn open_incidents(&mut self, all: bool) {
         const TOTALS_AND_PROMPT: usize = 3;
         let mut views = self.views(true);
         let start = self.text.len();
@@ -105,29 +111,36 @@ impl<'t> ProblemText<'t> {
         for view in &views {
             self.incident(view, if all { IncidentDetail::All } else { IncidentDetail::Usual });
         }
-        self.retries(&retries, if all { usize::MAX } else { HEADLINES });
-        let height = terminal::height().filter(|_| !all && self.style.width.is_some());
-        let room = height.map(|height| height.saturating_sub(TOTALS_AND_PROMPT));
-        if let Some(room) = room.filter(|room| self.rows() > *room) {
+        self.retries(&retries, if all { usize::MAX } else { MAX_HEADLINES });
+        if all || self.style.width.is_none() {
+            return;
+        }
+        let Some(height) = terminal::height() else { return };
+        let room = height.saturating_sub(TOTALS_AND_PROMPT);
+        if self.rows() > room {
             self.text.truncate(start);
-            // A short screen has no room for the list, so the incidents that it shows in full keep their own commands.
+            // A short screen has no room for the list of retries, so these views keep the commands in their hints.
             self.shortened(&self.views(true), room.saturating_sub(earlier_rows));
         }
     }
 
-    fn retries(&mut self, retries: &[RetryCommand], most: usize) {
+    fn retries(&mut self, retries: &[RetryCommand], limit: usize) {
         if retries.is_empty() {
             return;
         }
         self.line(0, "Hint: Once the fault is fixed, the job's command makes Nomad try again without waiting:");
-        for retry in retries.iter().take(most) {
+        for retry in retries.iter().take(limit) {
             self.unwrapped(&format!("  {}", visible(&retry.command)), Tone::Plain);
             self.reason(4, retry.note.as_deref());
         }
-        if let more @ 1.. = retries.len().saturating_sub(most) {
-            self.line(2, &format!("and {}; see --all", counted(more, "more command")));
-        }
+        self.count_omitted(retries.len().saturating_sub(limit), "more command");
         self.text.push('\n');
+    }
+
+    fn count_omitted(&mut self, count: usize, noun: &str) {
+        if count > 0 {
+            self.line(2, &format!("and {}; see --all", counted(count, noun)));
+        }
     }
 
     /// Counts the rows that the text takes on the screen, where a long command continues in the next row.
@@ -149,19 +162,26 @@ impl<'t> ProblemText<'t> {
         for (view, detail) in views.iter().zip(&details) {
             self.incident(view, *detail);
         }
-        let omitted = claims.iter().zip(&details).filter(|(_, detail)| **detail == IncidentDetail::Omitted);
-        let omitted: Vec<_> = omitted.map(|(claim, _)| claim.is_error).collect();
-        let kind = if omitted.contains(&true) { "" } else { " with only warnings" };
-        let names: Vec<_> = self.report.problems.iter().filter(|one| one.open).map(Problem::object_name).collect();
+        let mut omitted = 0;
+        let mut omits_error = false;
+        for (claim, detail) in claims.iter().zip(&details) {
+            if *detail == IncidentDetail::Omitted {
+                omitted += 1;
+                omits_error |= claim.is_error;
+            }
+        }
+        let kind = if omits_error { "" } else { " with only warnings" };
+        let names: Vec<_> =
+            self.report.problems.iter().filter(|problem| problem.open).map(Problem::object_name).collect();
         let is_one_object = names.iter().all(|name| Some(name) == names.first());
         let command = if is_one_object { "--all" } else { "`doctor NAME`" };
-        self.heading(&match omitted.len() {
+        self.heading(&match omitted {
             0 => format!("Details are left out; see {command}."),
             count => format!("For details, see {command}. --all adds {}{kind}.", counted(count, "incident")),
         });
     }
 
-    /// The open problems of a report that has only those that have changed.
+    /// Adds the open incidents for `--follow`, whose report has only the problems that have changed.
     pub fn news(&mut self) {
         for view in self.views(true) {
             self.incident(&view, IncidentDetail::Usual);
@@ -173,21 +193,22 @@ impl<'t> ProblemText<'t> {
         self.text.push('\n');
     }
 
-    /// The headline and the reason of each incident; `more` is what to type for the rest.
+    /// Adds the headline and the reason of each incident. `more` is the command that shows the rest.
     pub fn headlines(&mut self, incidents: &[Incident<'_>], more: &str) {
-        for incident in incidents.iter().take(HEADLINES) {
+        for incident in incidents.iter().take(MAX_HEADLINES) {
             self.incident(&incident.view(self.clock), IncidentDetail::Reason);
         }
-        let rest: Vec<&Problem> = incidents.iter().skip(HEADLINES).flat_map(|i| i.problems.iter().copied()).collect();
+        let rest: Vec<&Problem> =
+            incidents.iter().skip(MAX_HEADLINES).flat_map(|incident| incident.problems.iter().copied()).collect();
         if !rest.is_empty() {
-            self.line(2, &format!("and {}; see {more}", summary(&rest)));
+            self.line(2, &format!("and {}; see {more}", count_with_objects(&rest)));
         }
         if !incidents.is_empty() {
             self.text.push('\n');
         }
     }
 
-    pub fn resolved(&mut self) {
+    pub fn ended_incidents(&mut self) {
         let mut views = self.views(false);
         if self.folds_repeats {
             views = IncidentView::fold_repeats(views);
@@ -200,9 +221,10 @@ impl<'t> ProblemText<'t> {
         }
     }
 
+    /// Adds one incident. Each level of `detail` includes the levels below it.
     fn incident(&mut self, view: &IncidentView<'_>, detail: IncidentDetail) {
         if detail >= IncidentDetail::Headline {
-            self.signed(0, view.is_open.then_some(view.severity), &view.headline.to_string());
+            self.line_with_sign(0, view.is_open.then_some(view.severity), &view.headline.to_string());
         }
         if detail >= IncidentDetail::Reason {
             self.reason(2, view.reason.as_deref());
@@ -212,10 +234,11 @@ impl<'t> ProblemText<'t> {
         }
         let is_few = view.names.is_empty()
             || view.has_quoted_members()
-            || view.members().len() + usize::from(view.lead.is_some()) <= PER_INCIDENT;
+            || view.members().len() + usize::from(view.lead.is_some()) <= MAX_PROBLEMS;
         let lists_members = detail == IncidentDetail::All || (detail == IncidentDetail::Usual && is_few);
+        let quoted_problem = if lists_members { view.lead } else { view.quoted_problem() };
         if detail >= IncidentDetail::BestLine
-            && let Some(problem) = if lists_members { view.lead } else { view.quoted_problem() }
+            && let Some(problem) = quoted_problem
         {
             if !view.names.is_empty() && view.lead.is_none_or(|lead| lead.object != problem.object) {
                 self.line(2, &format!("Output of {}:", problem.object_name()));
@@ -234,7 +257,7 @@ impl<'t> ProblemText<'t> {
         }
         self.repeats(2, "An incident like this", view.repeats);
         if detail == IncidentDetail::MemberReasons {
-            for reason in view.members().filter_map(|member| member.reason).take(NAMES) {
+            for reason in view.members().filter_map(|member| member.reason).take(MAX_NAMES) {
                 self.line(2, &reason);
             }
         }
@@ -263,12 +286,12 @@ impl<'t> ProblemText<'t> {
 
     /// Quotes what a task has printed. A single quotation of stderr needs no label, and the shortest forms have none.
     fn output(&mut self, indent: usize, quotes: &[QuotedOutput], detail: IncidentDetail) {
-        let most = match detail {
+        let max_lines = match detail {
             IncidentDetail::MemberReasons | IncidentDetail::Usual | IncidentDetail::All => MOST_LINES,
             IncidentDetail::Background => SHORT_LINES,
             _ => 1,
         };
-        let quotes = QuotedOutput::best_of(quotes, most);
+        let quotes = QuotedOutput::best_of(quotes, max_lines);
         for quote in &quotes {
             if detail >= IncidentDetail::Causes && (quotes.len() > 1 || quote.origin != OutputOrigin::Stderr) {
                 self.line(indent, &format!("From the {}:", quote.label()));
@@ -291,13 +314,13 @@ impl<'t> ProblemText<'t> {
             let heading = format!("Allocation {} of {job} printed this before its task failed:", first.allocation);
             self.quotation(&heading, output, next);
         }
-        if let Some(undone) = &self.report.answer.rolled_back {
-            let heading = format!("Version {} printed this before it was rolled back:", undone.version);
-            self.quotation(&heading, &undone.output, &undone.next);
+        if let Some(rolled_back) = &self.report.answer.rolled_back {
+            let heading = format!("Version {} printed this before it was rolled back:", rolled_back.version);
+            self.quotation(&heading, &rolled_back.output, &rolled_back.next);
         }
     }
 
-    /// On a terminal, a quotation takes at most half of the rows.
+    /// Tries ever shorter forms of a quotation, until the text takes at most half of the terminal's rows.
     fn quotation(&mut self, heading: &str, quotes: &[QuotedOutput], next: &str) {
         if quotes.iter().all(|quote| quote.excerpt.is_empty()) {
             return;
@@ -320,15 +343,22 @@ impl<'t> ProblemText<'t> {
     /// Prints the end of each stream that was read.
     pub fn last_lines(&mut self, failure: Option<&EarlierFailure>) {
         let report = self.report;
-        let rolled_back = report.answer.rolled_back.iter().map(|own| (format!("version {}", own.version), &own.output));
-        let of_problems = report.problems.iter().map(|problem| (problem.object_name(), &problem.output));
-        let earlier = failure.map(|own| (own.job.clone(), &own.output));
-        for (owner, quotes) in rolled_back.chain(earlier).chain(of_problems) {
-            for quote in quotes.iter().filter(|quote| !quote.last_lines.is_empty()) {
-                self.line(0, &format!("Last lines of the {} ({owner}, {}):", quote.label(), quote.allocation));
-                self.quoted_lines(2, &quote.last_lines);
-                self.text.push('\n');
-            }
+        if let Some(rolled_back) = &report.answer.rolled_back {
+            self.last_lines_of(&format!("version {}", rolled_back.version), &rolled_back.output);
+        }
+        if let Some(failure) = failure {
+            self.last_lines_of(&failure.job, &failure.output);
+        }
+        for problem in &report.problems {
+            self.last_lines_of(&problem.object_name(), &problem.output);
+        }
+    }
+
+    fn last_lines_of(&mut self, owner: &str, quotes: &[QuotedOutput]) {
+        for quote in quotes.iter().filter(|quote| !quote.last_lines.is_empty()) {
+            self.line(0, &format!("Last lines of the {} ({owner}, {}):", quote.label(), quote.allocation));
+            self.quoted_lines(2, &quote.last_lines);
+            self.text.push('\n');
         }
     }
 
@@ -338,17 +368,18 @@ impl<'t> ProblemText<'t> {
             times += &format!("; the incident began at {}", self.mark(start));
         }
         times += &view.later_end_words(|end| self.mark(end));
-        if let Some(cause) = view.cause_in_headline.filter(|cause| cause.index != view.period.since.index) {
+        if let Some(cause) = view.cause_in_headline
+            && cause.index != view.period.since.index
+        {
             // A node fails before Nomad misses its heartbeat, so the effects can come first.
-            let verb = if cause.time.zip(view.period.since.time).is_some_and(|(cause, start)| cause > start) {
-                "was noticed"
-            } else {
-                "was"
+            let verb = match (cause.time, view.period.since.time) {
+                (Some(cause_time), Some(start)) if cause_time > start => "was noticed",
+                _ => "was",
             };
             times += &format!(" (the cause {verb} at {})", self.mark(cause));
         }
         if !names.is_empty() {
-            times += &format!(": {}", words::first_of(names, NAMES));
+            times += &format!(": {}", words::first_of(names, MAX_NAMES));
         }
         if self.clock.moment(view.period.since).is_some() || view.earlier_start.is_some() || !names.is_empty() {
             self.line(2, &times);
@@ -370,7 +401,7 @@ impl<'t> ProblemText<'t> {
         let problem = member.problem;
         let is_dated = self.clock.moment(member.period.since).is_some();
         let period = if is_dated { format!(" ({})", self.period(member.period)) } else { String::new() };
-        self.signed(2, problem.open.then_some(problem.severity), &format!("{}{period}", member.headline));
+        self.line_with_sign(2, problem.open.then_some(problem.severity), &format!("{}{period}", member.headline));
         self.reason(4, member.reason.as_deref());
         self.output(4, &problem.output, IncidentDetail::Usual);
         for attribution in &member.attributions {
@@ -391,7 +422,7 @@ impl<'t> ProblemText<'t> {
         self.line(indent, &format!("{}{at}.", words.sentence));
     }
 
-    /// Prints the candidates of each listed problem. Stages that have the same candidates share one list.
+    /// Adds the candidate causes of each listed problem. Stages (symptoms) with the same candidates share one list.
     pub fn reasoning(&mut self, all: bool) {
         for problem in self.report.problems.iter().filter(|problem| all || problem.open) {
             let informative: Vec<_> = problem
@@ -430,26 +461,22 @@ impl<'t> ProblemText<'t> {
         }
         let shown = match detail {
             IncidentDetail::All => usize::MAX,
-            IncidentDetail::Usual => PER_INCIDENT,
+            IncidentDetail::Usual => MAX_PROBLEMS,
             _ => 1,
         };
         for repair in view.repairs.iter().take(shown) {
             self.command("Repair", &repair.command, Tone::Plain);
             self.reason(4, view.note_of(repair));
         }
-        if let more @ 1.. = view.repairs.len().saturating_sub(shown) {
-            self.line(2, &format!("and {}; see --all", counted(more, "more repair")));
-        }
+        self.count_omitted(view.repairs.len().saturating_sub(shown), "more repair");
         if detail < IncidentDetail::Usual {
             return;
         }
-        let shown = if detail == IncidentDetail::All { usize::MAX } else { HINTS };
+        let shown = if detail == IncidentDetail::All { usize::MAX } else { MAX_HINTS };
         for hint in view.hints.iter().take(shown) {
             self.hint(hint);
         }
-        if let more @ 1.. = view.hints.len().saturating_sub(shown) {
-            self.line(2, &format!("and {}; see --all", counted(more, "more hint")));
-        }
+        self.count_omitted(view.hints.len().saturating_sub(shown), "more hint");
         self.text.push('\n');
     }
 
@@ -484,8 +511,11 @@ impl<'t> ProblemText<'t> {
 
     pub fn totals(&mut self, tally: &ProblemTally) {
         let mut words = tally.outcome.clone();
-        let moment = ViewClock { today: None, ..self.clock }.moment(Mark { or_earlier: false, ..self.report.at });
-        words.extend(moment.map(|moment| format!(" at {moment}")));
+        if let Some(moment) =
+            (ViewClock { today: None, ..self.clock }).moment(Mark { or_earlier: false, ..self.report.at })
+        {
+            words += &format!(" at {moment}");
+        }
         words.push('.');
         if let Some(unlisted) = &tally.unlisted {
             words += &format!(" Not listed: {unlisted}.");
@@ -509,7 +539,7 @@ impl<'t> ProblemText<'t> {
         self.line(0, &words);
     }
 
-    /// `for 2 min, since 00:41:07, entry 232`.
+    /// Returns a phrase such as `for 2 min, since 00:41:07, entry 232`.
     fn period(&self, period: ViewPeriod) -> String {
         let lasted = period.length().map(|length| format!("for {length}, ")).unwrap_or_default();
         if let Some([earliest, latest]) = period.ended_between().map(|ends| ends.map(|end| self.mark(end))) {
@@ -525,19 +555,20 @@ impl<'t> ProblemText<'t> {
         }
     }
 
-    /// The date appears only if it is not that of the last entry.
+    /// Describes a moment. The date appears only if it differs from that of the last entry.
     fn mark(&self, mark: Mark) -> String {
         self.clock.moment(mark).unwrap_or_else(|| "an unknown time".to_owned())
     }
 
-    /// `severity` is `None` for something that has ended.
-    fn signed(&mut self, indent: usize, severity: Option<ProblemSeverity>, words: &str) {
+    /// Adds a line that begins with the sign of its severity, which is `None` for something that has ended.
+    fn line_with_sign(&mut self, indent: usize, severity: Option<ProblemSeverity>, words: &str) {
         let (sign, tone) = match severity {
             None => ("-", Tone::Dim),
             Some(ProblemSeverity::Error) => ("✗", Tone::Bad),
             Some(ProblemSeverity::Warning) => ("!", Tone::Doubtful),
         };
         let at = self.text.len() + indent;
+        // The sign replaces a space of the indentation, so that its colour does not affect the wrapping.
         self.line(indent + 2, words);
         if self.text.len() > at {
             self.text.replace_range(at..=at, &table::painted(sign, tone, self.style.color));
@@ -546,15 +577,15 @@ impl<'t> ProblemText<'t> {
 
     /// Piped output is not wrapped, so that `grep` finds whole sentences.
     fn line(&mut self, indent: usize, words: &str) {
-        let width = self.style.width.map(|width| width.min(LONGEST).saturating_sub(indent).max(20));
+        let width = self.style.width.map(|width| width.min(MAX_WIDTH).saturating_sub(indent).max(20));
         for line in wrapped(&visible(words), width) {
             self.text += &format!("{:indent$}{line}\n", "");
         }
     }
 }
 
-/// `2 problems of prod/cache`, `397 problems of 199 jobs`.
-fn summary(problems: &[&Problem]) -> String {
+/// Returns a phrase such as `2 problems of prod/cache` or `397 problems of 199 jobs`.
+fn count_with_objects(problems: &[&Problem]) -> String {
     let mut names: Vec<String> = problems.iter().map(|problem| problem.object_name()).collect();
     names.sort();
     names.dedup();

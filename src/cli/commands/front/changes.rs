@@ -1,4 +1,4 @@
-//! Prints the last acts that the filter and the range select.
+//! Prints the "Last changes" of the front page: the last acts that the filter and the range select.
 
 use std::collections::VecDeque;
 
@@ -41,7 +41,8 @@ impl FrontPage {
         // The first line of the page has the date and zone of the last entry.
         lines.shown_time = history.time().map(|at| at.time);
         lines.print(acts.into(), history.namesakes())?;
-        lines.finish().map(drop)
+        lines.finish()?;
+        Ok(())
     }
 
     pub(super) fn print_changes_of_ledger(&self, ledger: &LedgerFile, asked: &LedgerSpan) -> Result<(), Error> {
@@ -71,11 +72,12 @@ impl FrontPage {
         self.output.text(HEADING)?;
         let mut lines = EventLines::new(wanted, &self.output);
         lines.print(acts.into(), &ledger.namesakes(&span)?)?;
-        lines.finish().map(drop)
+        lines.finish()?;
+        Ok(())
     }
 }
 
-/// An act from before the log has the type of the snapshot that shows it.
+/// Returns the type of an entry, or `Snapshot` if it is older than the log.
 fn entry_type(index: Index, replay: &Replay) -> Result<EntryType, Error> {
     let log = &replay.evidence.log;
     let mut kind = EntryType::Snapshot;

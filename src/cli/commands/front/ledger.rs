@@ -1,4 +1,4 @@
-//! `raftscope LEDGER`: the open problems and the last acts that it has.
+//! Prints the front page of a ledger, with its open problems and its last acts.
 
 use std::path::Path;
 
@@ -27,18 +27,18 @@ impl FrontPage {
         let span = &ledger::asked_span(ledger, &self.selection, &self.replay, reporter)?;
         let source = DiagnosisSource::Ledger { ledger, span, has_ended_too: false };
         let question = DiagnosisQuestion::about_problems(&self.selection.filter, path);
-        let ClusterDiagnosis { report: mut found, unlisted, .. } = diagnose(source, &question, reporter)?;
-        found.problems.retain(|problem| problem.open);
-        let verdict = verdict(&found);
+        let ClusterDiagnosis { mut report, unlisted, .. } = diagnose(source, &question, reporter)?;
+        report.problems.retain(|problem| problem.open);
+        let verdict = verdict(&report);
         if self.output.style.format != Format::Table {
-            self.output.document(&found)?;
+            self.output.document(&report)?;
         } else if !(reporter.is_quiet() && verdict == AuditVerdict::Clean) {
-            let time = found.at.time.map(|time| format!(", {}", TimeStyle::Full.of(time))).unwrap_or_default();
-            self.output.text(&format!("{}: a ledger, up to entry {}{time}\n\n", path.display(), found.at.index))?;
-            let mut words = ProblemText::new(&found, &self.output.style);
-            words.headlines(&found.incidents(true), "`raftscope doctor`");
-            words.totals(&ProblemTally::new(&found, unlisted, usize::MAX, false));
-            self.output.ready_text(&words.text)?;
+            let time = report.at.time.map(|time| format!(", {}", TimeStyle::Full.of(time))).unwrap_or_default();
+            self.output.text(&format!("{}: a ledger, up to entry {}{time}\n\n", path.display(), report.at.index))?;
+            let mut page = ProblemText::new(&report, &self.output.style);
+            page.headlines(&report.incidents(true), "`raftscope doctor`");
+            page.totals(&ProblemTally::new(&report, unlisted, usize::MAX, false));
+            self.output.ready_text(&page.text)?;
             self.print_changes_of_ledger(ledger, span)?;
             let path = shell::quote(&path.to_string_lossy()).into_owned();
             let next = ["doctor --all", "history", "info", "report -o report.html"];

@@ -6,13 +6,17 @@
 mod changes;
 mod ledger;
 
+use std::path::Path;
+
 use clap::Args;
 use raftscope::audit::answer::json::AnswerJson;
 use raftscope::audit::report::{AuditVerdict, FailOn};
 use raftscope::cluster::words::{counted, times};
-use raftscope::doctor::Problem;
+use raftscope::doctor::{DoctorReport, Problem};
+use raftscope::error::Error;
 use raftscope::query::history::{ActHistory, Wanted};
 use raftscope::render::Format;
+use raftscope::replay::Replay;
 use raftscope::replay::clock::EntryTime;
 use raftscope::rows::LogBodies;
 use raftscope::run::auditor::{AuditAnswer, AuditRequest};
@@ -23,8 +27,7 @@ use serde::Serialize;
 
 use super::audit::text;
 use super::doctor::text::ProblemText;
-use crate::cli::args::invocation::Invocation;
-use crate::cli::args::invocation::OptionId;
+use crate::cli::args::invocation::{Invocation, OptionId};
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::paths::PathArg;
 use crate::cli::args::selection::Selection;
@@ -73,7 +76,6 @@ impl FrontPage {
             "without a command; `raftscope history` takes it",
             reporter,
         );
-        let shown = pipe::heading(&path);
         let Some(mut replay) = source.start_replay(&self.selection, ReplayRequest::HISTORY, &reporter.quieter())?
         else {
             let answer = AuditAnswer::of_nothing(&path)?;
@@ -85,58 +87,74 @@ impl FrontPage {
             }
             return Ok(source.exit(answer.report().verdict));
         };
-        let rows = &self.selection;
-        let request = AuditRequest::new(&rows.filter, &rows.types);
+        let selection = &self.selection;
+        let request = AuditRequest::new(&selection.filter, &selection.types);
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut history = ActHistory::answering(&Wanted::default(), &replay, &bodies);
         let quieter = &reporter.quieter();
         let log = DiagnosisSource::Log { replay: &mut replay, request, companion: Some(&mut history) };
-        let diagnosis = diagnose(log, &DiagnosisQuestion::about_problems(&rows.filter, &path), quieter)?;
+        let diagnosis = diagnose(log, &DiagnosisQuestion::about_problems(&selection.filter, &path), quieter)?;
         replaying::describe_end(&replay, reporter);
-        let mut found = diagnosis.report;
-        let answer = diagnosis.audit.map_or_else(|| AuditAnswer::of_nothing(&path), Ok)?;
-        let report = answer.report();
-        found.problems.retain(|problem| problem.open);
+        let mut doctor_report = diagnosis.report;
+        doctor_report.problems.retain(|problem| problem.open);
+        let answer = match diagnosis.audit {
+            Some(answer) => answer,
+            None => AuditAnswer::of_nothing(&path)?,
+        };
+        let verdict = answer.report().verdict;
         if self.output.style.format != Format::Table {
             self.output.document(&FrontDocument {
                 answer: AnswerJson::new(&answer),
-                problems: &found.problems,
-                incidents: found.listed_incidents(),
+                problems: &doctor_report.problems,
+                incidents: doctor_report.listed_incidents(),
             })?;
-        } else if !(reporter.is_quiet() && report.verdict == AuditVerdict::Clean) {
-            let end = replay.range.1;
-            let time = EntryTime::at(&*replay.evidence.log, end)?.map(|at| format!(", {}", times::of_entry(at)));
-            let what = match (report.evidence.first_index, &found.coverage) {
-                (Some(_), _) => "the raft log",
-                (None, Some(_)) => "the printed state",
-                (None, None) => "a snapshot of the state",
-            };
-            self.output.text(&format!(
-                "{shown}: {what} of a Nomad server, up to entry {end}{}\n\n",
-                time.unwrap_or_default()
-            ))?;
-            // The audit explains wrong counts in full.
-            found.problems.retain(|problem| problem.check != Problem::WRONG_COUNT);
-            let mut words = ProblemText::new(&found, &self.output.style);
-            words.headlines(&found.incidents(true), "`raftscope doctor`");
-            let overview =
-                text::overview(&answer, found.totals().open_words_with_incidents().as_deref(), &self.output.style);
-            self.output.ready_text(&(words.text + &overview))?;
-            // The overview has counted the wrong counts outside the filter.
-            let unlisted = diagnosis.unlisted.saturating_sub(report.wrong_outside_filter.len());
-            if unlisted > 0 {
-                self.output.text(&format!("Not listed: {}.", counted(unlisted, "open problem")))?;
-            }
+        } else if !(reporter.is_quiet() && verdict == AuditVerdict::Clean) {
+            self.output.text(&heading(&path, &replay, &answer, &doctor_report)?)?;
+            self.print_problems(doctor_report, diagnosis.unlisted, &answer)?;
             self.print_changes_of_log(history, &replay)?;
-            let shown = shell::quote(&path.to_string_lossy()).into_owned() + &shell::backup_options(&evidence);
-            let guilty = report.faults.iter().find(|fault| fault.wrong_now).map(|fault| fault.since.at.index);
-            let why = guilty.map(|index| format!("  raftscope why {index} {shown}\n")).unwrap_or_default();
-            self.output.ready_text(&format!(
-                "\nNext:\n{why}  raftscope doctor {shown}\n  raftscope history {shown}\n  raftscope report -o report.html {shown}\n  raftscope --help\n"
-            ))?;
+            self.output.ready_text(&next_commands(&path, &replay, &answer))?;
             pipe::explain_suggestions(&path, reporter);
         }
-        Ok(source.exit(report.verdict))
+        Ok(source.exit(verdict))
     }
+
+    /// Prints the headlines of the open incidents, and then the audit. The filter has removed `unlisted` open problems.
+    fn print_problems(&self, mut report: DoctorReport, unlisted: usize, audit: &AuditAnswer) -> Result<(), Error> {
+        // The audit explains wrong counts in full.
+        report.problems.retain(|problem| problem.check != Problem::WRONG_COUNT);
+        let mut page = ProblemText::new(&report, &self.output.style);
+        page.headlines(&report.incidents(true), "`raftscope doctor`");
+        let overview =
+            text::overview(audit, report.totals().open_words_with_incidents().as_deref(), &self.output.style);
+        self.output.ready_text(&(page.text + &overview))?;
+        // The overview has counted the wrong counts outside the filter.
+        let unlisted = unlisted.saturating_sub(audit.report().wrong_outside_filter.len());
+        if unlisted > 0 {
+            self.output.text(&format!("Not listed: {}.", counted(unlisted, "open problem")))?;
+        }
+        Ok(())
+    }
+}
+
+/// Says what the path holds, and where it ends.
+fn heading(path: &Path, replay: &Replay, audit: &AuditAnswer, report: &DoctorReport) -> Result<String, Error> {
+    let shown = pipe::heading(path);
+    let end = replay.range.1;
+    let time = EntryTime::at(&*replay.evidence.log, end)?.map(|at| format!(", {}", times::of_entry(at)));
+    let what = match (audit.report().evidence.first_index, &report.coverage) {
+        (Some(_), _) => "the raft log",
+        (None, Some(_)) => "the printed state",
+        (None, None) => "a snapshot of the state",
+    };
+    Ok(format!("{shown}: {what} of a Nomad server, up to entry {end}{}\n\n", time.unwrap_or_default()))
+}
+
+fn next_commands(path: &Path, replay: &Replay, audit: &AuditAnswer) -> String {
+    let shown = shell::quote(&path.to_string_lossy()).into_owned() + &shell::backup_options(&replay.evidence);
+    let guilty_entry = audit.report().faults.iter().find(|fault| fault.wrong_now).map(|fault| fault.since.at.index);
+    let why = guilty_entry.map(|index| format!("  raftscope why {index} {shown}\n")).unwrap_or_default();
+    format!(
+        "\nNext:\n{why}  raftscope doctor {shown}\n  raftscope history {shown}\n  raftscope report -o report.html {shown}\n  raftscope --help\n"
+    )
 }
