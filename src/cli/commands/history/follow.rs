@@ -1,4 +1,4 @@
-//! `history --follow`: one line for each act as it happens, and one more if a new leader takes it back.
+//! `history --follow` prints a line for each act as it happens, and another if a new leader takes the act back.
 
 use std::path::{Path, PathBuf};
 
@@ -20,12 +20,14 @@ use crate::cli::legacy;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
-/// `--follow`, and the ID that `--since` may hold.
+/// Holds `--follow`, and the ID of a line if `--since` gave one. clap's traits are implemented by hand, because they
+/// read the text of `--since`, which another struct declares.
 #[derive(Debug)]
 pub struct FollowFlag {
     pub is_set: bool,
+    /// The stream resumes after the line with this ID.
     after: Option<LineId>,
-    /// `--since` is empty, because the stream's file has no whole line to take an ID from.
+    /// True if `--since` is empty. A script passes that when its file of earlier lines has no whole line with an ID.
     lacks_id: bool,
 }
 
@@ -64,7 +66,8 @@ impl clap::FromArgMatches for FollowFlag {
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        Self::from_arg_matches(matches).map(|flag| *self = flag)
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
     }
 }
 
@@ -107,6 +110,7 @@ impl HistoryCommand {
             reporter.warn(format!("{}; the server has compacted them", gap.event.text));
             self.write_line(&gap, "")?;
         }
+        // Each round is one replay. A new one begins when the log has to be replayed from the start.
         loop {
             let mut history = ActHistory::of_log(&replay, &bodies, scope);
             history.set_secret_values(self.output.secret_values());
@@ -122,7 +126,9 @@ impl HistoryCommand {
             drop((history, replay));
             let Some(next) = following.start()? else { return Ok(following.exit()) };
             replay = next;
-            feed.start_over(following.cause()).iter().try_for_each(|line| self.write_line(line, &line.event.by))?;
+            for line in &feed.start_over(following.cause()) {
+                self.write_line(line, &line.event.by)?;
+            }
         }
     }
 

@@ -1,32 +1,33 @@
-//! Prints events, one line each.
+//! Prints the events of a history, one line each.
+//!
+//! An *act* is something that a person or a tool did, and an `Event` is an act in words. An *operation* is a series of
+//! acts that belong together, which a table of the whole cluster prints as one line.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::ops::RangeInclusive;
 
 use jiff::Timestamp;
+use raftscope::cluster::words::times::{self, TimeStyle};
+use raftscope::entry::message_type::MessageTypes;
 use raftscope::error::Error;
-use raftscope::evidence::Record;
+use raftscope::evidence::{LogType, Record};
 use raftscope::fsm::state::State;
+use raftscope::fsm::table::TableName;
+use raftscope::ledger::LedgerFile;
+use raftscope::query::filter::{EntryType, Filter, carried};
 use raftscope::query::history::senders::Namesakes;
 use raftscope::query::history::subject::Subject;
 use raftscope::query::history::{Act, ActHistory, ActValidity, Event, Folded, OperationList, Scope, Wanted, fold};
 use raftscope::render::{Cell, Field, Format, RowWriter, Tone};
+use raftscope::replay::base::Base;
 use raftscope::replay::clock::EntryTime;
+use raftscope::replay::range::Range;
 use raftscope::replay::{Rebased, Replay, Replayed, Subscriber};
 use raftscope::run::replaying;
 use raftscope::types::{Index, Term};
 
-use crate::cli::output::terminal::Reporter;
-use raftscope::cluster::words::times::{self, TimeStyle};
-use raftscope::entry::message_type::MessageTypes;
-use raftscope::evidence::LogType;
-use raftscope::fsm::table::TableName;
-use raftscope::ledger::LedgerFile;
-use raftscope::query::filter::{EntryType, Filter, carried};
-use raftscope::replay::base::Base;
-use raftscope::replay::range::Range;
-
 use crate::cli::output::format::Output;
+use crate::cli::output::terminal::Reporter;
 
 /// A history that is printed while the replay runs waits for this many acts at a time.
 const BATCH: usize = 1024;
@@ -40,7 +41,7 @@ struct Line {
     /// The first entry of the operation that the act is part of.
     #[serde(skip_serializing_if = "Option::is_none")]
     operation: Option<Index>,
-    /// With the date and the zone where they change.
+    /// The time for the table, with the date and the zone where they change.
     #[serde(skip)]
     time: String,
     /// The sender, with the accessor if another token has the same name.
@@ -65,28 +66,31 @@ macro_rules! fields {
     };
 }
 
-static OF_CLUSTER: &[Field<Line>] =
+static FIELDS_WITH_JOB: &[Field<Line>] =
     fields!(Field::text("Job", "job").shown(job_cell), Field::text("What", "text").shown(text_cell));
 
-static OF_ONE: &[Field<Line>] = fields!(Field::hidden("job"), Field::text("What", "text"));
+static FIELDS_WITHOUT_JOB: &[Field<Line>] = fields!(Field::hidden("job"), Field::text("What", "text"));
 
 /// The namespace of an event, unless it is the default one.
 fn other_namespace(event: &Event) -> Option<&str> {
-    Some(event.namespace.as_str()).filter(|namespace| !["default", ""].contains(namespace))
+    match event.namespace.as_str() {
+        "default" | "" => None,
+        namespace => Some(namespace),
+    }
 }
 
 fn job_cell(Line { event, .. }: &Line) -> Cell {
-    match other_namespace(event).filter(|_| !event.job.is_empty()) {
-        Some(namespace) => format!("{namespace}/{}", event.job).into(),
-        None => event.job.as_str().into(),
+    match other_namespace(event) {
+        Some(namespace) if !event.job.is_empty() => format!("{namespace}/{}", event.job).into(),
+        _ => event.job.as_str().into(),
     }
 }
 
 /// An event without a job, as of a variable or a volume, has no other column that could show its namespace.
 fn text_cell(Line { event, .. }: &Line) -> Cell {
-    match other_namespace(event).filter(|_| event.job.is_empty()) {
-        Some(namespace) => format!("{} (namespace {namespace})", event.text).into(),
-        None => event.text.as_str().into(),
+    match other_namespace(event) {
+        Some(namespace) if event.job.is_empty() => format!("{} (namespace {namespace})", event.text).into(),
+        _ => event.text.as_str().into(),
     }
 }
 
@@ -109,8 +113,8 @@ pub struct EventLines<'p> {
     described: HashSet<Index>,
     /// The types of the entries, if the filter asks for them.
     types: HashMap<Index, EntryType>,
-    any: bool,
-    /// Some line has no sender.
+    has_printed: bool,
+    /// True if some line has had no sender.
     lacks_sender: bool,
     /// The last time that the reader has seen.
     pub shown_time: Option<Timestamp>,
@@ -121,29 +125,27 @@ pub struct EventLines<'p> {
 impl<'p> EventLines<'p> {
     pub fn new(wanted: Wanted, output: &'p Output) -> Self {
         let spans_jobs = matches!(wanted.subject, None | Some(Subject::Token(..) | Subject::Node(..)));
-        let rows = output.rows(if spans_jobs || wanted.only.is_some() { OF_CLUSTER } else { OF_ONE });
-        let range = Index(0)..=Index(u64::MAX);
-        let (namespace, filter, last, types, any, lacks_sender, shown_time) = Default::default();
+        let rows = output.rows(if spans_jobs || wanted.only.is_some() { FIELDS_WITH_JOB } else { FIELDS_WITHOUT_JOB });
         EventLines {
-            asked_entry: None,
             wanted,
-            range,
+            range: Index(0)..=Index(u64::MAX),
+            asked_entry: None,
+            namespace: None,
+            filter: Filter::default(),
+            last: Index::default(),
             traced: None,
             operation_lines: None,
             described: HashSet::new(),
-            namespace,
-            filter,
-            last,
-            types,
-            any,
-            lacks_sender,
-            shown_time,
+            types: HashMap::new(),
+            has_printed: false,
+            lacks_sender: false,
+            shown_time: None,
             output,
             rows,
         }
     }
 
-    fn takes(&self, act: &Act) -> bool {
+    fn is_selected(&self, act: &Act) -> bool {
         let is_in_namespace = self.namespace.as_ref().is_none_or(|namespace| *namespace == act.namespace());
         let kind = self.types.get(&act.index()).copied().unwrap_or(EntryType::Snapshot);
         self.range.contains(&act.index())
@@ -202,7 +204,7 @@ impl<'p> EventLines<'p> {
         operations: &OperationList,
         namesakes: &Namesakes,
     ) -> Result<(), Error> {
-        acts.retain(|act| self.takes(act) && !(self.operation_lines.is_some() && operations.sums_up(act)));
+        acts.retain(|act| self.is_selected(act) && !(self.operation_lines.is_some() && operations.sums_up(act)));
         if self.is_table() {
             self.print_lines(fold(acts), operations, namesakes)
         } else {
@@ -224,9 +226,11 @@ impl<'p> EventLines<'p> {
                 self.print_operations(event.index, namesakes)?;
             }
             let operation = operations.id_of(&line.act);
-            if let Some(id) = operation.filter(|_| has_remarks) {
+            if has_remarks && let Some(id) = operation {
                 let is_repeated = !self.described.insert(id);
-                event.text.extend(operations.remark(&line.act, is_repeated, namesakes));
+                if let Some(remark) = operations.remark(&line.act, is_repeated, namesakes) {
+                    event.text += &remark;
+                }
             }
             self.write(event, validity, operation, namesakes)?;
         }
@@ -236,7 +240,9 @@ impl<'p> EventLines<'p> {
     /// Prints the operations that begin no later than the entry `last`.
     pub fn print_operations(&mut self, last: Index, namesakes: &Namesakes) -> Result<(), Error> {
         let Some(lines) = &mut self.operation_lines else { return Ok(()) };
-        for event in lines.drain(..lines.partition_point(|line| line.index <= last)).collect::<Vec<_>>() {
+        let count = lines.partition_point(|line| line.index <= last);
+        let due: Vec<_> = lines.drain(..count).collect();
+        for event in due {
             self.write(event, ActValidity::Current, None, namesakes)?;
         }
         Ok(())
@@ -249,34 +255,40 @@ impl<'p> EventLines<'p> {
         operation: Option<Index>,
         namesakes: &Namesakes,
     ) -> Result<(), Error> {
-        let time = event.time.map(|at| times::beside(at.time, self.shown_time.replace(at.time))).unwrap_or_default();
-        let validity = Some(validity).filter(|validity| *validity != ActValidity::Current);
+        let mut time = String::new();
+        if let Some(at) = event.time {
+            time = times::beside(at.time, self.shown_time);
+            self.shown_time = Some(at.time);
+        }
+        let validity = if validity == ActValidity::Current { None } else { Some(validity) };
         self.lacks_sender |= event.by.is_empty();
-        self.any = true;
+        self.has_printed = true;
         let sender = namesakes.distinct(&event.by, &event.accessor);
         self.rows.row(&Line { event, validity, operation, time, sender })
     }
 
-    /// How far back the evidence reaches: the log of a busy server has minutes.
-    pub fn begin(&mut self, time: Option<EntryTime>, what: &str) -> Result<(), Error> {
-        let has_heading = self.output.style.format == Format::Table && self.wanted.only.is_none();
-        let Some(EntryTime { time, time_from }) = time.filter(|_| has_heading) else { return Ok(()) };
+    /// Prints when the log or the ledger begins, because the log of a busy server covers only minutes.
+    pub fn print_heading(&mut self, time: Option<EntryTime>, what: &str) -> Result<(), Error> {
+        if !self.is_table() || self.wanted.only.is_some() {
+            return Ok(());
+        }
+        let Some(EntryTime { time, time_from }) = time else { return Ok(()) };
         self.shown_time = Some(time);
         let about = if time_from.is_some() { "about " } else { "" };
         let [day, clock, zone] = [TimeStyle::Date, TimeStyle::Clock, TimeStyle::Zone].map(|style| style.of(time));
         self.output.ready_text(&format!("{day}, the {what} begins at {about}{clock} {zone}\n"))
     }
 
-    /// False if no event was printed.
+    /// Ends the table. Returns false if no event was printed.
     pub fn finish(mut self) -> Result<bool, Error> {
-        if self.any || self.wanted.only.is_none() {
+        if self.has_printed || self.wanted.only.is_none() {
             self.rows.finish()?;
         }
-        Ok(self.any)
+        Ok(self.has_printed)
     }
 
-    /// Runs a replay and prints its events; false if there are none.
-    pub fn of_replay(
+    /// Runs a replay and prints its events. Returns false if there are none.
+    pub fn print_replay(
         mut self,
         history: ActHistory<'p>,
         replay: &mut Replay,
@@ -285,32 +297,42 @@ impl<'p> EventLines<'p> {
         self.range = self.asked_entry.or(replay.since()).unwrap_or_default()..=replay.range.1;
         self.last = replay.last();
         if self.filter.needs_type() {
-            let types = &mut self.types;
-            let mut learn = |record: Record<'_>| types.extend([(record.index, carried::facts(&record).0.kind)]);
-            replay.evidence.log.entries(self.range.clone(), &mut learn)?;
+            replay.evidence.log.entries(self.range.clone(), &mut |record| {
+                let (facts, ..) = carried::facts(&record);
+                self.types.insert(record.index, facts.kind);
+            })?;
         }
         // Only the end of the log shows restarts and shortfalls, and which names a table has to tell apart.
-        let streams = self.wanted.scope() == Scope::Cluster && self.output.style.format != Format::Table;
-        let mut printer =
-            Printer { history, lines: self, streams, held: Vec::new(), batch_end: BATCH, began: None, failed: None };
+        let is_streaming = self.wanted.scope() == Scope::Cluster && self.output.style.format != Format::Table;
+        let mut printer = Printer {
+            history,
+            lines: self,
+            is_streaming,
+            pending: Vec::new(),
+            batch_end: BATCH,
+            began: None,
+            failure: None,
+        };
         replaying::run(replay, &mut [&mut printer], reporter)?;
-        let Printer { mut history, mut lines, mut held, began, failed, .. } = printer;
-        failed.map_or(Ok(()), Err)?;
-        held.append(&mut history.acts);
-        history.acts = held;
-        lines.begin(began, "log")?;
+        let Printer { mut history, mut lines, mut pending, began, failure, .. } = printer;
+        if let Some(error) = failure {
+            return Err(error);
+        }
+        pending.append(&mut history.acts);
+        history.acts = pending;
+        lines.print_heading(began, "log")?;
         let operations = history.operations.take().unwrap_or_default();
         lines.fold_operations(&operations, &lines.range.clone(), history.namesakes());
         lines.print_with(history.finish(), &operations, history.namesakes())?;
         lines.print_operations(*lines.range.end(), history.namesakes())?;
         let is_anonymous = lines.is_table() && lines.lacks_sender && has_no_acls(replay);
-        let any = lines.finish()?;
+        let has_printed = lines.finish()?;
         if is_anonymous {
             reporter.note(
                 "By is empty because the cluster has no ACL tokens; only with ACLs does Nomad log who sent a request",
             );
         }
-        Ok(any)
+        Ok(has_printed)
     }
 }
 
@@ -319,37 +341,38 @@ fn has_no_acls(replay: &Replay) -> bool {
     has_table && !matches!(replay.base, Base::Nothing(_)) && replay.state().rows(TableName::AclTokens).next().is_none()
 }
 
-/// Prints or holds the wanted events as the replay comes to them.
+/// Collects the selected acts during a replay, and prints them in batches if they need not wait for its end.
 struct Printer<'p> {
     history: ActHistory<'p>,
     lines: EventLines<'p>,
-    streams: bool,
-    held: Vec<Act>,
-    /// The held acts are printed when they are this many.
+    /// True if acts can be printed before the replay ends.
+    is_streaming: bool,
+    pending: Vec<Act>,
+    /// The pending acts are printed when there are this many.
     batch_end: usize,
     began: Option<EntryTime>,
-    failed: Option<Error>,
+    failure: Option<Error>,
 }
 
 impl Printer<'_> {
-    fn pass_on(&mut self) {
+    fn collect_acts(&mut self) {
         self.began = self.began.or(self.history.time());
         let acts = std::mem::take(&mut self.history.acts);
-        self.streams &= !self.history.may_revise();
-        self.held.extend(acts.into_iter().filter(|act| self.lines.takes(act)));
-        if self.streams && self.failed.is_none() && self.held.len() >= self.batch_end {
-            self.failed = self.print_decided().err();
-            self.batch_end = self.held.len() + BATCH;
+        self.is_streaming &= !self.history.may_revise();
+        self.pending.extend(acts.into_iter().filter(|act| self.lines.is_selected(act)));
+        if self.is_streaming && self.failure.is_none() && self.pending.len() >= self.batch_end {
+            self.failure = self.print_decided().err();
+            self.batch_end = self.pending.len() + BATCH;
         }
     }
 
-    /// Prints the held acts up to the first that may yet become part of an operation.
+    /// Prints the pending acts up to the first that may yet become part of an operation.
     fn print_decided(&mut self) -> Result<(), Error> {
-        let none = OperationList::default();
-        let operations = self.history.operations.as_ref().unwrap_or(&none);
+        let no_operations = OperationList::default();
+        let operations = self.history.operations.as_ref().unwrap_or(&no_operations);
         let undecided = operations.first_undecided();
-        let count = self.held.iter().take_while(|act| undecided.is_none_or(|first| act.index() < first)).count();
-        self.lines.print_with(self.held.drain(..count).collect(), operations, self.history.namesakes())
+        let count = self.pending.iter().take_while(|act| undecided.is_none_or(|first| act.index() < first)).count();
+        self.lines.print_with(self.pending.drain(..count).collect(), operations, self.history.namesakes())
     }
 }
 
@@ -360,7 +383,7 @@ impl Subscriber for Printer<'_> {
 
     fn unreplayed(&mut self, record: &Record<'_>) {
         self.history.unreplayed(record);
-        self.pass_on();
+        self.collect_acts();
     }
 
     fn base(&mut self, state: &State, index: Index, term: Term) {
@@ -377,10 +400,10 @@ impl Subscriber for Printer<'_> {
 
     fn entry(&mut self, entry: Replayed<'_>) {
         self.history.entry(entry);
-        self.pass_on();
+        self.collect_acts();
     }
 
     fn is_done(&self) -> bool {
-        self.failed.is_some()
+        self.failure.is_some()
     }
 }

@@ -109,7 +109,7 @@ impl HistoryCommand {
         let bodies = LogBodies::of(&evidence);
         let mut history = ActHistory::answering_with(&wanted, &replay, &bodies, self.output.secret_values());
         history.operations = Some(OperationList::default());
-        if !self.lines(wanted).of_replay(history, &mut replay, reporter)? {
+        if !self.lines(wanted).print_replay(history, &mut replay, reporter)? {
             let hint = if self.selection.sender.is_some() { "; some entries do not say who sent them" } else { "" };
             reporter.note(format!("there is no such event{hint}"));
         }
@@ -156,7 +156,7 @@ impl HistoryCommand {
         Wanted { subject, by: token.or(self.selection.sender.clone()), all: self.all, only: None }
     }
 
-    /// A ledger has what people did and the lives of jobs, for as long as it was kept.
+    /// Prints the history from a ledger, which has the acts of people and the lives of jobs for as long as it was kept.
     fn of_ledger(&self, ledger: &LedgerFile, reporter: &Reporter) -> Result<Verdict, CommandError> {
         let span = ledger.event_span(&committed(ledger, self.selection.range, &self.replay, reporter)?, reporter)?;
         if let Some(warning) = ledger.unrecorded_events()? {
@@ -168,15 +168,16 @@ impl HistoryCommand {
         }
         let wanted =
             self.wanted_in_ledger(ledger).map_err(|error| unless_in_gap(error, &span, &self.replay, reporter))?;
-        if let Some(what) = ledger.unrecorded_acts(&wanted)? {
-            reporter.note(what);
+        if let Some(note) = ledger.unrecorded_acts(&wanted)? {
+            reporter.note(note);
         }
+        // The lines take `wanted`, which cannot be cloned because `only` is a closure.
         let asked = Wanted { subject: wanted.subject.clone(), by: wanted.by.clone(), only: None, ..wanted };
         let namesakes = ledger.namesakes(&span)?;
         let mut lines = self.lines(wanted);
         let operations = ledger.operations(asked.subject.as_ref(), &span)?;
         if let Some((first, last)) = span.entries {
-            lines.begin(ledger.began()?, "ledger")?;
+            lines.print_heading(ledger.began()?, "ledger")?;
             lines.fold_operations(&operations, &(first..=last), &namesakes);
         }
         ledger.acts(&asked, &span, &mut |mut acts| {

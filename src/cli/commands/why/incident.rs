@@ -1,4 +1,4 @@
-//! `why` with the ID of a page, an incident or a problem. It prints what `doctor` says of them, with their causes.
+//! Answers `why` for the ID of an alert's page, an incident or a problem. It prints what `doctor` says about that ID.
 
 use std::path::Path;
 
@@ -15,13 +15,16 @@ use crate::cli::commands::doctor::ProblemListing;
 use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
-/// A small number is an entry, even if the evidence lacks that entry.
+/// Reads the operand as the prefix of an ID. A small number is an entry, even if the evidence lacks that entry.
 fn as_id(what: &str) -> Option<IdPrefix> {
-    IdPrefix::parse(what).filter(|_| what.len() >= SHORT_ID || what.parse::<LogMoment>().is_err())
+    if what.len() < SHORT_ID && what.parse::<LogMoment>().is_ok() {
+        return None;
+    }
+    IdPrefix::parse(what)
 }
 
 impl WhyCommand {
-    /// Returns false, with the replay at its base, if nothing has the ID.
+    /// Prints the incident that has this ID. If there is none, it returns false and leaves the replay at its base.
     pub(super) fn incident_in_log(
         &self,
         what: &str,
@@ -39,7 +42,7 @@ impl WhyCommand {
         Ok(is_known)
     }
 
-    /// Returns false if nothing has the ID.
+    /// Prints the incident that has this ID, or returns false if there is none.
     pub(super) fn incident_in_ledger(
         &self,
         what: &str,

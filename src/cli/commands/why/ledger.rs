@@ -1,4 +1,4 @@
-//! `why` on a ledger, which has the acts of an entry but neither its body nor the rows that it changed.
+//! Answers `why` from a ledger, which has the acts of an entry but neither its body nor the rows that it changed.
 
 use raftscope::audit::answer::broken::BrokenCount;
 use raftscope::audit::words::job_name;
@@ -8,6 +8,7 @@ use raftscope::entry::message_type::short;
 use raftscope::fsm::outcome::Outcome;
 use raftscope::ledger::{LedgerFile, LedgerSpan, StoredEntry};
 use raftscope::query::history::senders::Namesakes;
+use raftscope::query::history::subject::Subject;
 use raftscope::query::history::{Act, ActValidity, Wanted};
 use raftscope::render::Format;
 use raftscope::replay::range::{LogMoment, Range};
@@ -35,6 +36,7 @@ struct StoredEntryDocument {
 }
 
 impl WhyCommand {
+    /// Tries `what` as a name or an ID, then as the ID of an incident, then as an entry, and last as an error.
     pub(super) fn of_ledger(
         &self,
         what: &str,
@@ -42,55 +44,69 @@ impl WhyCommand {
         source: &EvidenceSource,
         reporter: &Reporter,
     ) -> Result<Verdict, CommandError> {
-        let all = ledger.event_span(&Range::default(), reporter)?;
-        let namesakes = ledger.namesakes(&all)?;
+        let whole_ledger = ledger.event_span(&Range::default(), reporter)?;
+        let namesakes = ledger.namesakes(&whole_ledger)?;
         let moment = what.parse::<LogMoment>().ok();
         let (last, _) = ledger.last_position()?;
-        let is_name =
+        let can_be_name =
             !what.contains(' ') && (moment.is_none() || what.len() >= SHORT_ID || is_too_high_for_index(what, last));
-        let subject = is_name.then(|| ledger.find(what, self.selection.namespace()));
-        if matches!(subject, Some(Err(_))) && self.incident_in_ledger(what, ledger, &all, source.path(), reporter)? {
-            return Ok(judge(&all, reporter));
-        }
-        match (subject, moment) {
-            (Some(Ok(subject)), _) => {
-                note_id_in_place_of_entry(what, &subject, reporter);
-                let wanted = Wanted { subject: Some(subject.clone()), ..Wanted::default() };
-                if let Some(what) = ledger.unrecorded_acts(&wanted)? {
-                    reporter.warn(what);
+        let mut lookup_error = None;
+        if can_be_name {
+            match ledger.find(what, self.selection.namespace()) {
+                Ok(subject) => {
+                    note_id_in_place_of_entry(what, &subject, reporter);
+                    self.print_subject(subject, ledger, &whole_ledger, &namesakes, reporter)?;
+                    return Ok(judge(&whole_ledger, reporter));
                 }
-                let mut lines = self.lines(Wanted { subject: Some(subject), ..Wanted::default() });
-                ledger.acts(&wanted, &all, &mut |acts| {
-                    lines.learn_entries(&acts, ledger)?;
-                    lines.print(acts, &namesakes)
-                })?;
-                if !lines.finish()? && !self.selection.filter.is_empty() {
-                    reporter.note(NOTHING_SELECTED);
-                }
+                Err(error) => lookup_error = Some(error),
             }
-            (_, Some(moment)) => {
-                warn_of_selection(source, reporter);
-                return self.stored_entry(moment, ledger, &namesakes, reporter);
-            }
-            (not_a_name, None) => {
-                if !self.print_acts(ledger.refusals(what)?, ledger, &namesakes)? {
-                    not_a_name
-                        .transpose()
-                        .map_err(|error| unless_in_gap(error.into(), &all, &self.replay, reporter))?;
-                    let doubt = if ledger.has_unknown_outcomes()? {
-                        "; how the entries that no run could replay ended is unknown"
-                    } else {
-                        ""
-                    };
-                    reporter.warn(format!("no {} in this ledger ended with such an error{doubt}", self.requests()));
-                    return Ok(Verdict::Findings);
-                }
+            if self.incident_in_ledger(what, ledger, &whole_ledger, source.path(), reporter)? {
+                return Ok(judge(&whole_ledger, reporter));
             }
         }
-        Ok(judge(&all, reporter))
+        if let Some(moment) = moment {
+            warn_of_selection(source, reporter);
+            return self.stored_entry(moment, ledger, &namesakes, reporter);
+        }
+        if self.print_acts(ledger.refusals(what)?, ledger, &namesakes)? {
+            return Ok(judge(&whole_ledger, reporter));
+        }
+        if let Some(error) = lookup_error {
+            return Err(unless_in_gap(error.into(), &whole_ledger, &self.replay, reporter));
+        }
+        let doubt = if ledger.has_unknown_outcomes()? {
+            "; how the entries that no run could replay ended is unknown"
+        } else {
+            ""
+        };
+        reporter.warn(format!("no {} in this ledger ended with such an error{doubt}", self.request_noun()));
+        Ok(Verdict::Findings)
     }
 
-    /// False if there are none.
+    fn print_subject(
+        &self,
+        subject: Subject,
+        ledger: &LedgerFile,
+        span: &LedgerSpan,
+        namesakes: &Namesakes,
+        reporter: &Reporter,
+    ) -> Result<(), CommandError> {
+        let wanted = Wanted { subject: Some(subject.clone()), ..Wanted::default() };
+        if let Some(warning) = ledger.unrecorded_acts(&wanted)? {
+            reporter.warn(warning);
+        }
+        let mut lines = self.lines(Wanted { subject: Some(subject), ..Wanted::default() });
+        ledger.acts(&wanted, span, &mut |acts| {
+            lines.learn_entries(&acts, ledger)?;
+            lines.print(acts, namesakes)
+        })?;
+        if !lines.finish()? && !self.selection.filter.is_empty() {
+            reporter.note(NOTHING_SELECTED);
+        }
+        Ok(())
+    }
+
+    /// Prints the acts that the selection accepts. Returns false if there are none.
     fn print_acts(&self, acts: Vec<Act>, ledger: &LedgerFile, namesakes: &Namesakes) -> Result<bool, CommandError> {
         let mut lines = self.lines(Wanted { only: Some(Box::new(|_| true)), ..Wanted::default() });
         lines.learn_entries(&acts, ledger)?;
@@ -98,6 +114,7 @@ impl WhyCommand {
         Ok(lines.finish()?)
     }
 
+    /// Explains the entry at `moment`, as far as the ledger has it.
     pub(super) fn stored_entry(
         &self,
         moment: LogMoment,
@@ -144,15 +161,17 @@ impl WhyCommand {
 fn text(entry: &StoredEntry, namesakes: &Namesakes) -> String {
     let mut lines = entry.what.clone();
     if lines.is_empty() {
-        let detail = entry.detail.iter().map(|detail| format!(": {detail}")).collect::<String>();
+        let detail = entry.detail.as_ref().map(|detail| format!(": {detail}")).unwrap_or_default();
         lines.push(format!("outcome: {}{detail}", entry.outcome.replace('_', " ")));
-    } else if entry.outcome == Outcome::Applied.word() {
+    } else if entry.outcome == Outcome::Applied.word()
+        && let Some(detail) = &entry.detail
+    {
         // The detail of an applied entry is a doubt, or names a part that Nomad dropped.
-        lines.extend(entry.detail.clone());
+        lines.push(detail.clone());
     }
     let time = entry.time.map(|time| format!("{}, ", TimeStyle::Full.of(time))).unwrap_or_default();
-    let by = Some(namesakes.distinct(&entry.by, &entry.accessor)).filter(|by| !by.is_empty());
-    let by = by.map(|by| format!(", sent by {by}")).unwrap_or_default();
+    let sender = namesakes.distinct(&entry.by, &entry.accessor);
+    let by = if sender.is_empty() { String::new() } else { format!(", sent by {sender}") };
     lines.push(format!("{time}{}: {}{by}", entry_and_term(entry.index, entry.term), short(&entry.entry)));
     for count in &entry.counters {
         let [pending, running, dead] = count.after.as_array();

@@ -1,7 +1,7 @@
 //! The `why` command explains one entry, or why an allocation or evaluation was created and why it ended.
 //!
-//! `why/ledger.rs` answers from a ledger, `why/incident.rs` looks up the ID on a page, and
-//! `why/panic.rs` explains a pasted Go panic.
+//! `why/ledger.rs` answers from a ledger, `why/incident.rs` looks up the ID of an incident, and `why/panic.rs` explains
+//! a pasted Go panic.
 
 mod incident;
 mod ledger;
@@ -29,8 +29,7 @@ use raftscope::types::{Index, JobKey};
 use super::history::EventLines;
 use crate::cli::args::ask::{ActFilterFlag, AskFlags};
 use crate::cli::args::flags::TypeNames;
-use crate::cli::args::invocation::Invocation;
-use crate::cli::args::invocation::OptionId;
+use crate::cli::args::invocation::{Invocation, OptionId};
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
@@ -166,10 +165,12 @@ impl WhyCommand {
                     return Ok(judge_past(replay, Some(&subject), reporter));
                 }
             }
-            Question::Error { not_a_name } => {
-                if !self.refusals(what, &mut replay, reporter)? {
-                    not_a_name.map_or(Ok(()), Err)?;
-                    reporter.warn(no_such_error(self.requests(), &replay));
+            Question::Error { lookup_error } => {
+                if !self.print_refusals(what, &mut replay, reporter)? {
+                    if let Some(error) = lookup_error {
+                        return Err(error);
+                    }
+                    reporter.warn(no_such_error(self.request_noun(), &replay));
                     return Ok(Verdict::Findings);
                 }
             }
@@ -177,8 +178,8 @@ impl WhyCommand {
         Ok(verdict::of_replay(replay, reporter))
     }
 
-    /// Names what was searched for an error, so that a selection does not pass for the whole evidence.
-    fn requests(&self) -> &'static str {
+    /// Returns the noun for the requests that were searched, so that a selection does not pass for the whole evidence.
+    fn request_noun(&self) -> &'static str {
         if self.selection.filter.is_empty() && self.selection.one_namespace().is_none() {
             "request"
         } else {
@@ -186,6 +187,8 @@ impl WhyCommand {
         }
     }
 
+    /// Prints the events of a subject. For an allocation or an evaluation, a first replay finds the chain of causes that
+    /// led to it. For a job, it traces the allocation or evaluation that best explains the job.
     fn trace(
         &self,
         mut subject: Subject,
@@ -210,18 +213,23 @@ impl WhyCommand {
                 Some(id) if replay.state().eval(id).is_some() => subject = Subject::Eval(id.clone()),
                 _ => {}
             }
-            if let Some(chain) = traced.as_ref().map(|id| tracer.chain(id)) {
+            if let Some(id) = &traced {
+                let chain = tracer.chain(id);
                 wanted.only = Some(Box::new(move |event| chain.takes(event)));
             }
         }
         self.print(Wanted { subject: Some(subject), ..wanted }, traced.as_ref(), replay, reporter)?;
-        let alloc = traced.and_then(|id| replay.state().alloc(&id));
-        match alloc.filter(|alloc| alloc.is_server_terminal() && alloc.client_status == "running") {
-            Some(alloc) => self.say_still_runs(&alloc.id, reporter),
-            None => Ok(()),
+        if let Some(id) = &traced
+            && let Some(alloc) = replay.state().alloc(id)
+            && alloc.is_server_terminal()
+            && alloc.client_status == "running"
+        {
+            self.say_still_runs(&alloc.id, reporter)?;
         }
+        Ok(())
     }
 
+    /// Chooses the allocation or evaluation that best explains a job, and notes the choice.
     fn focus_of(&self, job: &JobKey, replay: &Replay, source: &EvidenceSource, reporter: &Reporter) -> Option<Id> {
         let JobFocus { id, role } = JobFocus::of(job, replay.state(), &LogBodies::of(&replay.evidence))?;
         let command = if source.is_cluster() { "raftscope history --live" } else { "raftscope history" };
@@ -262,25 +270,29 @@ impl WhyCommand {
         let history = ActHistory::answering(&wanted, replay, &bodies);
         let mut lines = self.lines(wanted);
         lines.traced = traced.map(Id::to_string);
-        if !lines.of_replay(history, replay, reporter)? {
-            reporter.note(match partial::name_without_log(&evidence) {
-                _ if !self.selection.filter.is_empty() => NOTHING_SELECTED.to_owned(),
-                Some(evidence) => format!("{evidence} shows no event of it"),
-                None => "the log mentions it, but no entry changed it".to_owned(),
-            });
+        if lines.print_replay(history, replay, reporter)? {
+            return Ok(());
+        }
+        if !self.selection.filter.is_empty() {
+            reporter.note(NOTHING_SELECTED);
+        } else if let Some(evidence) = partial::name_without_log(&evidence) {
+            reporter.note(format!("{evidence} shows no event of it"));
+        } else {
+            reporter.note("the log mentions it, but no entry changed it");
         }
         Ok(())
     }
 
-    /// Prints the requests that ended with an error; false if there are none.
-    fn refusals(&self, error: &str, replay: &mut Replay, reporter: &Reporter) -> Result<bool, CommandError> {
+    /// Prints the requests that ended with an error. Returns false if there are none.
+    fn print_refusals(&self, error: &str, replay: &mut Replay, reporter: &Reporter) -> Result<bool, CommandError> {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let history = ActHistory::of_error(error, replay, &bodies);
         let wanted = Wanted { only: Some(Box::new(|_| true)), ..Wanted::default() };
-        Ok(self.lines(wanted).of_replay(history, replay, reporter)?)
+        Ok(self.lines(wanted).print_replay(history, replay, reporter)?)
     }
 
+    /// Prints what one entry did, with the rows that it changed and the counts that it broke.
     fn explain(&self, at: Index, replay: &mut Replay, reporter: &Reporter) -> Result<(), CommandError> {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
@@ -288,6 +300,7 @@ impl WhyCommand {
         let everything = Filter::default();
         let mut auditor = Auditor::start(AuditRequest::new(&everything, &self.types.0), replay, &bodies, None)?;
         if shows_effect_later(at, replay) {
+            // The auditor needs the whole range, so it gets a replay of its own.
             replaying::run_to(
                 &mut replay.fork(),
                 replay.range.1,
@@ -308,7 +321,8 @@ impl WhyCommand {
                     "the excerpt has no entry {at}; `raftscope logs` lists its entries"
                 )));
             }
-            let why = replay.reached.stopped_by.iter().map(|damage| format!(": {}", damage.detail)).collect::<String>();
+            let why =
+                replay.reached.stopped_by.as_ref().map(|damage| format!(": {}", damage.detail)).unwrap_or_default();
             return Err(CommandError::out_of_evidence(format!("the replay does not come to entry {at}{why}")));
         };
         let mut redactor = self.output.redactor_for(&[replay]);
@@ -330,7 +344,8 @@ impl WhyCommand {
     }
 }
 
-/// The removal of a job breaks a count only when the job returns, and the counts after a gap come from a later snapshot.
+/// Returns true if only later entries show what this entry broke. The removal of a job breaks a count only when the job
+/// returns, and the counts after a gap come from a later snapshot.
 fn shows_effect_later(at: Index, replay: &Replay) -> bool {
     let data = replay.evidence.log.data(at).ok().flatten().unwrap_or_default();
     matches!(Message::read(&data), Some(Ok(Message::JobDeregister(_) | Message::JobBatchDeregister(_))))
@@ -361,13 +376,14 @@ fn warn_of_selection(source: &EvidenceSource, reporter: &Reporter) {
     );
 }
 
-/// What WHAT means in one log.
+/// What the operand WHAT means in one log.
 enum Question {
     Entry(Index),
     Subject(Subject),
-    /// With the reason why a single word names nothing.
+    /// The operand is taken for the text of an error.
     Error {
-        not_a_name: Option<CommandError>,
+        /// If the operand is a single word, this says why it is not a name.
+        lookup_error: Option<CommandError>,
     },
 }
 
@@ -375,11 +391,11 @@ impl Question {
     fn of(what: &str, namespace: Option<&str>, replay: &Replay, reporter: &Reporter) -> Result<Self, CommandError> {
         let subject = || subject::find(what, namespace, Haystack::Log(replay)).map(Question::Subject);
         let Ok(moment) = what.parse::<LogMoment>() else {
-            // Several words are no name.
+            // A name has no spaces.
             return Ok(if what.contains(' ') {
-                Question::Error { not_a_name: None }
+                Question::Error { lookup_error: None }
             } else {
-                subject().unwrap_or_else(|error| Question::Error { not_a_name: Some(error.into()) })
+                subject().unwrap_or_else(|error| Question::Error { lookup_error: Some(error.into()) })
             });
         };
         let entry = moment.resolve_with_notes(&*replay.evidence.log, replay.range.0, replay.last(), reporter);
@@ -391,6 +407,7 @@ impl Question {
             }
             _ => Ok(Question::Entry(entry?)),
         };
+        // A number can also be the prefix of an ID. If an object has that ID, the object wins.
         let can_be_id = what.len() >= SHORT_ID && (entry.is_err() || what.starts_with('0'));
         if can_be_id || is_too_high_for_index(what, replay.last()) { subject().or(entry) } else { entry }
     }

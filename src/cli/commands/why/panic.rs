@@ -1,4 +1,4 @@
-//! `why` for a pasted Go panic. No message repeats the paste, since its bytes can be secrets.
+//! Answers `why` for a pasted Go panic. No message repeats the paste, since its bytes can be secrets.
 
 use raftscope::entry::message_type::short;
 use raftscope::ledger::LedgerFile;
@@ -7,6 +7,7 @@ use raftscope::render::{Cell, Field, Format};
 use raftscope::replay::Replay;
 use raftscope::replay::base::{Holdings, Hole};
 use raftscope::replay::range::{LogMoment, Range};
+use raftscope::types::Version;
 
 use super::WhyCommand;
 use crate::cli::args::source::ledger::judge;
@@ -15,10 +16,10 @@ use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
 static FIELDS: &[Field<PanicCandidate>] = &[
-    Field::text("Time", "time").shown(|found| Cell::time(found.time)),
+    Field::text("Time", "time").shown(|candidate| Cell::time(candidate.time)),
     Field::number("Index", "index"),
     Field::number("Term", "term"),
-    Field::text("Command", "entry").shown(|found| short(&found.entry).into()),
+    Field::text("Command", "entry").shown(|candidate| short(&candidate.entry).into()),
     Field::number("Bytes", "bytes"),
 ];
 
@@ -39,7 +40,7 @@ impl WhyCommand {
                 return Ok(not_found(text, reporter));
             }
             ([only], _) => {
-                reporter.note(format!("the panic is about entry {}{}", only.index, self.known_since(only)));
+                reporter.note(format!("the panic is about entry {}{}", only.index, self.version_remark(only)));
                 self.explain(only.index, &mut replay, reporter)?;
             }
             (several, _) => self.list(several, clue, reporter)?,
@@ -80,42 +81,49 @@ impl WhyCommand {
         ledger: &LedgerFile,
         reporter: &Reporter,
     ) -> Result<Verdict, CommandError> {
-        let found = ledger.panic_candidates(clue, &self.types.0)?;
-        let all = ledger.event_span(&Range::default(), reporter)?;
+        let candidates = ledger.panic_candidates(clue, &self.types.0)?;
+        let whole_ledger = ledger.event_span(&Range::default(), reporter)?;
         if matches!(clue, PanicClue::Beginning(_)) {
             reporter.warn(
                 "a ledger has no bodies, so only the type and size of the entries were compared; paste all bytes up to \
                  `}`, or use the log",
             );
         }
-        match (&*found, clue) {
+        match (&*candidates, clue) {
             ([], PanicClue::Calls(_)) => Ok(not_found(NO_CLUE, reporter)),
             ([], PanicClue::Part(_)) => {
                 Ok(not_found("a ledger has no bodies to search; paste all of `[]byte{…}`, or use the log", reporter))
             }
             ([], _) => Ok(not_found("no entry in this ledger fits this panic", reporter)),
             ([only], _) => {
-                reporter.note(format!("the panic fits entry {}{}", only.index, self.known_since(only)));
-                self.stored_entry(LogMoment::At(only.index.0), ledger, &ledger.namesakes(&all)?, reporter)
+                reporter.note(format!("the panic fits entry {}{}", only.index, self.version_remark(only)));
+                self.stored_entry(LogMoment::At(only.index.0), ledger, &ledger.namesakes(&whole_ledger)?, reporter)
             }
-            (several, _) => self.list(several, clue, reporter).map(|()| judge(&all, reporter)),
+            (several, _) => {
+                self.list(several, clue, reporter)?;
+                Ok(judge(&whole_ledger, reporter))
+            }
         }
     }
 
-    fn list(&self, found: &[PanicCandidate], clue: &PanicClue, reporter: &Reporter) -> Result<(), CommandError> {
+    fn list(&self, candidates: &[PanicCandidate], clue: &PanicClue, reporter: &Reporter) -> Result<(), CommandError> {
         let advice = match clue {
             PanicClue::Beginning(_) | PanicClue::Part(_) => "paste more of its bytes, or",
             PanicClue::Whole(_) | PanicClue::Calls(_) => "a server stops at the first one that it applies;",
         };
-        reporter.warn(format!("{} entries fit this panic; {advice} run `raftscope why INDEX`", found.len()));
-        Ok(self.output.rows(FIELDS).write_all(found)?)
+        reporter.warn(format!("{} entries fit this panic; {advice} run `raftscope why INDEX`", candidates.len()));
+        Ok(self.output.rows(FIELDS).write_all(candidates)?)
     }
 
-    /// A server that was rolled back panics on the types of later releases.
-    fn known_since(&self, found: &PanicCandidate) -> String {
-        let since = self.types.0.lookup(&found.entry).and_then(|number| self.types.0.since(number));
-        let since = since.filter(|since| *since > raftscope::types::Version::new(1, 0, 0));
-        since.map(|since| format!("; servers older than Nomad {since} do not know its type")).unwrap_or_default()
+    /// Says which release introduced the entry's type, because a server that was rolled back panics on later types.
+    fn version_remark(&self, candidate: &PanicCandidate) -> String {
+        let types = &self.types.0;
+        match types.lookup(&candidate.entry).and_then(|number| types.since(number)) {
+            Some(since) if since > Version::new(1, 0, 0) => {
+                format!("; servers older than Nomad {since} do not know its type")
+            }
+            _ => String::new(),
+        }
     }
 }
 
