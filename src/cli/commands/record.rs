@@ -44,7 +44,7 @@ const USAGE: &str = "write `raftscope record LEDGER PATH`";
 )]
 pub struct RecordCommand {
     /// LEDGER is the SQLite file to write. It is created if it does not exist.
-    #[arg(value_name = "LEDGER", value_parser = PathBufValueParser::new().try_map(ledger))]
+    #[arg(value_name = "LEDGER", value_parser = PathBufValueParser::new().try_map(check_ledger))]
     ledger: PathBuf,
     /// PATH is the data directory of one Nomad server, or its server/raft.
     #[arg(value_name = "PATH", required = true)]
@@ -79,7 +79,7 @@ pub struct RecordCommand {
 }
 
 /// Refuses a LEDGER that looks like a PATH, before a lock file or a database can appear among a server's files.
-fn ledger(path: PathBuf) -> Result<PathBuf, String> {
+fn check_ledger(path: PathBuf) -> Result<PathBuf, String> {
     let has_content = path.metadata().is_ok_and(|file| file.len() > 0);
     let mistake = if path.is_dir() || path.as_os_str().as_encoded_bytes().ends_with(b"/") {
         "is a directory"
@@ -98,7 +98,8 @@ fn ledger(path: PathBuf) -> Result<PathBuf, String> {
 
 impl RecordCommand {
     pub fn run(self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
-        let path = server(&self.paths).map_err(|mistake| CommandError::usage(format!("record: {mistake}")))?.to_owned();
+        let path =
+            only_server(&self.paths).map_err(|mistake| CommandError::usage(format!("record: {mistake}")))?.to_owned();
         let replay = ReplayFlags {
             backups: self.backups,
             rules: self.rules.into_iter().collect(),
@@ -114,7 +115,7 @@ impl RecordCommand {
     }
 }
 
-fn server(paths: &[PathBuf]) -> Result<&Path, String> {
+fn only_server(paths: &[PathBuf]) -> Result<&Path, String> {
     let [path] = paths else {
         return Err("a recorder follows one server; run one for each PATH, with its own ledger".into());
     };

@@ -22,7 +22,7 @@ impl MetricsFlags {
         self.metrics_limit.unwrap_or(DEFAULT_LIMIT)
     }
 
-    /// `None` unless the user asked for a port.
+    /// Starts the server of the metrics, if `--metrics-listen` was given.
     pub fn serve(&self, reporter: &Reporter) -> Result<Option<MetricsServer>, CommandError> {
         let Some(address) = &self.metrics_listen else { return Ok(None) };
         let server = MetricsServer::start(address, self.limit()).map_err(|error| {

@@ -26,19 +26,20 @@ use signal_hook::flag;
 
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::pipe;
 use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::pager;
 use crate::cli::output::terminal::Reporter;
 
-/// Between two reads of the log.
+/// The time between two reads of the log.
 const INTERVAL: Duration = Duration::from_millis(200);
 
-/// While no entry comes, time alone can change a diagnosis. It is made again this often.
+/// Time alone can change a diagnosis, so a log without new entries is diagnosed again this often.
 const QUIET_INTERVAL: Duration = Duration::from_secs(1);
 
-/// `rows` is what the command prints, in the plural.
+/// Refuses a format that cannot be printed line by line. `rows` is what the command prints, in the plural.
 pub fn check_format(output: &Output, rows: &str) -> Result<(), CommandError> {
     match output.style.format {
         Format::Table | Format::Ndjson => Ok(()),
@@ -47,7 +48,7 @@ pub fn check_format(output: &Output, rows: &str) -> Result<(), CommandError> {
 }
 
 impl ReplayFlags {
-    /// False for an altered log, and for a range with an end.
+    /// Returns true if one replay can continue as the log grows. It cannot if the log is altered or the range has an end.
     pub fn can_continue(&self, range: Range) -> bool {
         self.skip.is_empty() && self.patch.is_empty() && self.appended.append.is_empty() && range.until.is_none()
     }
@@ -70,7 +71,10 @@ impl ReplayFlags {
 }
 
 /// Receives Ctrl-C and SIGTERM. A second Ctrl-C ends the program at once.
-pub struct StopSignal(Arc<AtomicUsize>);
+pub struct StopSignal {
+    /// The number of the last signal, or 0 before the first.
+    received: Arc<AtomicUsize>,
+}
 
 impl StopSignal {
     pub fn listen() -> Result<Self, CommandError> {
@@ -81,22 +85,27 @@ impl StopSignal {
             .and_then(|_| flag::register_usize(SIGINT, received.clone(), SIGINT as usize))
             .and_then(|_| flag::register_usize(SIGTERM, received.clone(), SIGTERM as usize))
             .map_err(|error| CommandError::internal(format!("cannot listen for signals: {error}")))?;
-        Ok(StopSignal(received))
+        Ok(StopSignal { received })
     }
 
-    /// Sleeps; true if a signal has come.
+    /// Sleeps for `duration`, or until a signal comes. Returns true if one has come.
     pub fn wait(&self, duration: Duration) -> bool {
         let began = Instant::now();
-        let has_come = || self.0.load(Ordering::Relaxed) != 0;
-        while let Some(rest) = duration.checked_sub(began.elapsed()).filter(|_| !has_come()) {
+        while !self.has_come()
+            && let Some(rest) = duration.checked_sub(began.elapsed())
+        {
             thread::sleep(rest.min(INTERVAL));
         }
-        has_come()
+        self.has_come()
     }
 
-    /// A service manager stops with SIGTERM, and takes any code but 0 for a failure.
+    fn has_come(&self) -> bool {
+        self.received.load(Ordering::Relaxed) != 0
+    }
+
+    /// SIGTERM is a success, because a service manager sends it and takes any code but 0 for a failure.
     pub fn exit(&self) -> Exit {
-        if self.0.load(Ordering::Relaxed) == SIGINT as usize { Exit::Interrupted } else { Exit::Success }
+        if self.received.load(Ordering::Relaxed) == SIGINT as usize { Exit::Interrupted } else { Exit::Success }
     }
 }
 
@@ -106,17 +115,17 @@ pub struct Following {
     follower: Follower,
     reporter: Reporter,
     signal: StopSignal,
-    /// The next read need not wait.
+    /// True if the next read need not wait.
     is_behind: bool,
-    /// The log was read once more after the signal.
-    is_over: bool,
+    /// True once a signal has come. The read that was waiting is then the last one.
+    is_stopping: bool,
     has_waited: bool,
     warned: HashSet<String>,
 }
 
 impl Following {
     pub fn open(path: &Path, plan: FollowPlan, reporter: &Reporter) -> Result<Self, CommandError> {
-        if crate::cli::args::source::pipe::is_pipe(path) {
+        if pipe::is_pipe(path) {
             return Err(CommandError::usage("--follow cannot watch standard input; give the server's directory"));
         }
         pager::never();
@@ -126,7 +135,7 @@ impl Following {
             reporter: reporter.immediate(),
             signal: StopSignal::listen()?,
             is_behind: true,
-            is_over: false,
+            is_stopping: false,
             has_waited: false,
             warned: HashSet::new(),
         })
@@ -144,11 +153,11 @@ impl Following {
         self.signal.exit()
     }
 
-    /// A replay at its base, for new subscribers. `None` after a signal.
+    /// Waits until a replay can start, and returns it at its base, for new subscribers. Returns `None` after a signal.
     pub fn start(&mut self) -> Result<Option<Replay>, Error> {
         // The notes about the evidence are the same each time.
         let reporter = if self.cause() == StartCause::First { self.reporter.clone() } else { self.reporter.quieter() };
-        while self.await_turn() {
+        while self.wait_for_next_read() {
             if let Some(replay) = self.follower.start(&reporter)? {
                 if let Some(source) = replay.evidence.coverage().map(|coverage| coverage.source) {
                     return Err(Error::Usage(format!("--follow cannot watch a {source}; give the server's directory")));
@@ -157,14 +166,14 @@ impl Following {
                 let versions = replay.chosen.versions();
                 self.reporter.detail(&format!("replaying from index {base} as Nomad {versions}"));
                 self.is_behind = true;
-                self.is_over = false;
+                self.is_stopping = false;
                 return Ok(Some(replay));
             }
         }
         Ok(None)
     }
 
-    /// Replays the next entries. False when the replay has to start over, and after a signal.
+    /// Replays the next entries. Returns false when the replay has to start over, and after a signal.
     pub fn advance(
         &mut self,
         replay: &mut Replay,
@@ -178,9 +187,9 @@ impl Following {
         Ok(false)
     }
 
-    /// The next entries, without a replay. `None` after a signal.
+    /// Returns the next entries without replaying them, or `None` after a signal.
     pub fn entries(&mut self) -> Result<Option<NewEntries>, CommandError> {
-        while self.await_turn() {
+        while self.wait_for_next_read() {
             if let Some(entries) = self.follower.entries(&self.reporter)? {
                 return Ok(Some(entries));
             }
@@ -188,23 +197,26 @@ impl Following {
         Ok(None)
     }
 
-    /// Waits until the log is to be read again; false if it never is.
-    fn await_turn(&mut self) -> bool {
-        if self.is_over {
+    /// Waits until the log is due to be read again. Returns false if the last read is over.
+    fn wait_for_next_read(&mut self) -> bool {
+        if self.is_stopping {
             return false;
         }
-        if !std::mem::take(&mut self.is_behind) {
-            if !std::mem::replace(&mut self.has_waited, true) {
-                self.reporter.note("waiting for new entries; Ctrl-C stops");
-            }
-            self.is_over = self.signal.wait(self.interval);
+        if self.is_behind {
+            self.is_behind = false;
+            return true;
         }
+        if !self.has_waited {
+            self.has_waited = true;
+            self.reporter.note("waiting for new entries; Ctrl-C stops");
+        }
+        self.is_stopping = self.signal.wait(self.interval);
         true
     }
 
     /// Warns of each gap, and of the first entry of each kind that cannot be replayed.
     fn warn_of_news(&mut self, reached: &Reached) {
-        let first = |indexes: &[Index]| indexes.first().copied().into_iter().collect::<Vec<_>>();
+        let first = |indexes: &[Index]| indexes.iter().take(1).copied().collect::<Vec<_>>();
         let firsts = Reached {
             undecodable: first(&reached.undecodable),
             unknown_type: first(&reached.unknown_type),
@@ -242,7 +254,7 @@ impl GrowingLog for Following {
         subscribers: &mut [&mut dyn Subscriber],
     ) -> Result<Option<Turn>, Error> {
         let began = Instant::now();
-        while self.await_turn() {
+        while self.wait_for_next_read() {
             let step = self.follower.advance(replay, subscribers, &self.reporter)?;
             if step != FollowStep::StartOver {
                 replay.warn_of_mismatches(&self.reporter);
@@ -261,7 +273,7 @@ impl GrowingLog for Following {
                         self.reporter.warn(overwritten(first));
                     }
                     self.is_behind = true;
-                    self.is_over = false;
+                    self.is_stopping = false;
                     break;
                 }
             }

@@ -14,13 +14,11 @@ use raftscope::report::{html, markdown};
 
 use super::export::cannot_write;
 use crate::cli::args::ask::AskFlags;
-use crate::cli::args::invocation::Invocation;
-use crate::cli::args::invocation::OptionId;
+use crate::cli::args::invocation::{Invocation, OptionId};
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::live::LiveFlag;
-use crate::cli::args::source::live::LiveNeed;
+use crate::cli::args::source::live::{LiveFlag, LiveNeed};
 use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest, ledger};
 use crate::cli::error::CommandError;
 use crate::cli::legacy::db::LedgerFlag;
@@ -102,10 +100,13 @@ impl ReportCommand {
         let request = SourceRequest::new(invocation, &self.replay, &self.ask.operands, OperandForm::Name);
         let source = request.or_cluster(&self.live, LiveNeed::Diagnosis).resolve(&mut self.selection, reporter)?;
         let name = self.output.as_deref().filter(|name| *name != Path::new("-"));
-        let create = |name| OutputFile::create(name, is_report).map_err(|e| cannot_write(name, e));
-        let output = name.map(create).transpose()?;
+        // The file is created first, so that a wrong name fails before the replay.
+        let destination = match name {
+            Some(name) => Some((name, OutputFile::create(name, is_report).map_err(|e| cannot_write(name, e))?)),
+            None => None,
+        };
         let AssembledReport { text, reach } = self.assemble(&source, reporter)?;
-        if let Some((name, mut output)) = name.zip(output) {
+        if let Some((name, mut output)) = destination {
             let written = output.file.write_all(text.as_bytes()).and_then(|()| output.finish());
             written.map_err(|e| cannot_write(name, e))?;
             let format = match self.format() {
@@ -158,10 +159,10 @@ impl ReportCommand {
     }
 }
 
-/// Only a file that begins as a report does may be overwritten.
+/// Returns true if a file begins as a report does. No other file may be overwritten.
 fn is_report(file: File) -> bool {
     let marks = [markdown::MARK, html::MARK];
-    let mut first = Vec::new();
-    let is_read = file.take(marks.concat().len() as u64).read_to_end(&mut first).is_ok();
-    is_read && marks.iter().any(|mark| first.starts_with(mark.as_bytes()))
+    let mut head = Vec::new();
+    let is_read = file.take(marks.concat().len() as u64).read_to_end(&mut head).is_ok();
+    is_read && marks.iter().any(|mark| head.starts_with(mark.as_bytes()))
 }

@@ -1,4 +1,4 @@
-//! `spec --all`: writes every job into a folder, and prints the commands that run them.
+//! `spec --all` writes every job into a folder, and prints the commands that run them.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -36,10 +36,12 @@ impl SpecCommand {
         reporter: &Reporter,
     ) -> Result<Verdict, CommandError> {
         let replay = source.start_replay(&self.selection, ReplayRequest::STATE, reporter)?;
-        let lack = if source.is_cluster() { "the cluster shows no job" } else { "the log is empty" };
-        let mut replay = replay.ok_or_else(|| CommandError::out_of_evidence(lack))?;
+        let why_empty = if source.is_cluster() { "the cluster shows no job" } else { "the log is empty" };
+        let mut replay = replay.ok_or_else(|| CommandError::out_of_evidence(why_empty))?;
         if source.is_cluster() {
-            replay.state().jobs().try_for_each(|job| super::require_specification(&job.key, &replay))?;
+            for job in replay.state().jobs() {
+                super::require_specification(&job.key, &replay)?;
+            }
         }
         replaying::run(&mut replay, &mut [], reporter)?;
         let always_json = self.json || self.format == Some(SpecFormat::Json);
@@ -69,7 +71,7 @@ impl SpecCommand {
     }
 }
 
-/// A shell script for an empty cluster, which refuses a job until its namespace and node pool exist.
+/// Returns a shell script that runs the jobs on an empty cluster. It first creates their namespaces and node pools.
 fn commands(jobs: &[RunnableJob], paths: &[PathBuf]) -> String {
     let mut prerequisites = BTreeSet::new();
     let mut runs = Vec::new();

@@ -28,15 +28,14 @@ use raftscope::run::replaying;
 use raftscope::types::JobKey;
 
 use crate::cli::args::ask::NamespaceFlag;
-use crate::cli::args::invocation::Invocation;
-use crate::cli::args::invocation::OptionId;
+use crate::cli::args::invocation::{Invocation, OptionId};
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::LiveFlag;
 use crate::cli::args::source::live_past::PastQuestion;
 use crate::cli::args::source::verdict::{self, Verdict};
-use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest};
+use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest, ledger, partial};
 use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
@@ -136,7 +135,7 @@ impl SpecCommand {
         }
         source.invocation().warn_of_unused(&[OptionId::Output], "without --all", reporter);
         self.version = self.number_or_tag.as_ref().and_then(|text| text.parse().ok());
-        let tag = self.number_or_tag.clone().filter(|_| self.version.is_none());
+        let tag = if self.version.is_none() { self.number_or_tag.clone() } else { None };
         let name = self.selection.name_text().unwrap_or_default().to_owned();
         if let Some(ledger) = source.ledger() {
             if tag.is_some() {
@@ -147,10 +146,10 @@ impl SpecCommand {
         }
         let replay = source.start_replay(&self.selection, ReplayRequest::WHOLE_LOG, reporter)?;
         let replay = replay.ok_or_else(|| CommandError::out_of_evidence("the log is empty"))?;
-        self.print_from(&name, tag, replay, source, reporter)
+        self.of_replay(&name, tag, replay, source, reporter)
     }
 
-    fn print_from(
+    fn of_replay(
         &mut self,
         name: &str,
         tag: Option<String>,
@@ -158,9 +157,14 @@ impl SpecCommand {
         source: &EvidenceSource,
         reporter: &Reporter,
     ) -> Result<Verdict, CommandError> {
-        // The base and the entries up to it tell more about an earlier version, such as its number.
-        let until = Some(replay.range.1).filter(|until| *until < replay.base.index());
-        replay.range.1 = replay.range.1.max(replay.base.index());
+        // The replay runs at least to its base, even if --until is earlier. The base and the entries up to it show more
+        // about an earlier version, such as its number.
+        let (_, end) = &mut replay.range;
+        let mut until = None;
+        if *end < replay.base.index() {
+            until = Some(*end);
+            *end = replay.base.index();
+        }
         let key = subject::find_job(name, self.selection.namespace(), Haystack::Log(&replay))?;
         if source.is_cluster() {
             require_specification(&key, &replay)?;
@@ -172,15 +176,18 @@ impl SpecCommand {
         if let Some(tag) = tag {
             self.version = Some(tags.version(&tag)?);
         }
-        let found = keeper.find(self.version, until, &LogBodies::of(&replay.evidence))?;
-        let found = if found.is_some() { found } else { in_older_snapshot(&key, self.version, &replay)? };
+        let mut found = keeper.find(self.version, until, &LogBodies::of(&replay.evidence))?;
         if found.is_none() {
-            crate::cli::args::source::partial::require_tables(replay.state(), &[TableName::JobVersions], "spec")?;
+            found = in_older_snapshot(&key, self.version, &replay)?;
+        }
+        if found.is_none() {
+            partial::require_tables(replay.state(), &[TableName::JobVersions], "spec")?;
         }
         let is_current = replay.state().coverage().is_none_or(|coverage| coverage.stale.is_none());
-        let of_evidence = verdict::with_checked_tables(replay, is_current, reporter);
+        let evidence_verdict = verdict::with_checked_tables(replay, is_current, reporter);
         let found = found.ok_or_else(|| self.not_found(&key))?;
-        self.print(&key, &found.spec, found.version.map(|_| found.spec.version), source, reporter)?;
+        let version = found.version.is_some().then_some(found.spec.version);
+        self.print(&key, &found.spec, version, source, reporter)?;
         for caveat in &found.caveats {
             report_caveat(&key, *caveat, reporter);
         }
@@ -191,12 +198,11 @@ impl SpecCommand {
                  leaves it out"
             ));
         }
-        let is_unsure = unproven.is_some()
-            || found
-                .caveats
-                .iter()
-                .any(|caveat| matches!(caveat, SpecCaveat::BeforeGap(_) | SpecCaveat::PreservedUnknown));
-        Ok(if is_unsure { Verdict::Inconclusive } else { of_evidence })
+        let has_doubt = found
+            .caveats
+            .iter()
+            .any(|caveat| matches!(caveat, SpecCaveat::BeforeGap(_) | SpecCaveat::PreservedUnknown));
+        Ok(if unproven.is_some() || has_doubt { Verdict::Inconclusive } else { evidence_verdict })
     }
 
     fn of_ledger(
@@ -209,13 +215,12 @@ impl SpecCommand {
         if let Some(warning) = ledger.unrecorded_specs()? {
             reporter.warn(warning);
         }
-        let mut span = ledger.event_span(
-            &crate::cli::args::source::ledger::committed(ledger, self.selection.range, &self.replay, reporter)?,
-            reporter,
-        )?;
-        let missing = |error| crate::cli::args::source::ledger::unless_in_gap(error, &span, &self.replay, reporter);
+        let range = ledger::committed(ledger, self.selection.range, &self.replay, reporter)?;
+        let mut span = ledger.event_span(&range, reporter)?;
+        let missing = |error| ledger::unless_in_gap(error, &span, &self.replay, reporter);
         let key = ledger.find_job(name, self.selection.namespace()).map_err(|error| missing(error.into()))?;
         let (_, mut until) = span.entries.unwrap_or_default();
+        // With --committed-only, step back until the specification comes from a committed entry.
         let (spec, unproven) = loop {
             let spec = ledger.spec(&key, self.version, until)?.ok_or_else(|| missing(self.not_found(&key)))?;
             match ledger.unproven_spec(&key, &spec, until)? {
@@ -223,18 +228,23 @@ impl SpecCommand {
                 unproven => break (spec, unproven),
             }
         };
-        // A ledger marks an unknown number with the highest one.
-        self.print(&key, &spec, Some(spec.version).filter(|version| *version != u64::MAX), source, reporter)?;
+        // A ledger gives `u64::MAX` for a version whose number is unknown.
+        let version = if spec.version == u64::MAX { None } else { Some(spec.version) };
+        self.print(&key, &spec, version, source, reporter)?;
         let doubts = ledger.spec_doubts(&key, &span)?;
         span.gaps = doubts.gaps;
-        let of_evidence = crate::cli::args::source::ledger::judge(&span, reporter);
+        let evidence_verdict = ledger::judge(&span, reporter);
         if let Some(at) = unproven {
             reporter.warn(format!("entry {at} is unproven: the cluster may not have committed it"));
             return Ok(Verdict::Inconclusive);
         }
-        let Some(at) = doubts.unkept.filter(|_| self.version.is_none()) else { return Ok(of_evidence) };
-        reporter.warn(format!("entry {at} changed {key} again, and no run with --keep-specs saved that version"));
-        Ok(Verdict::Inconclusive)
+        if self.version.is_none()
+            && let Some(at) = doubts.unkept
+        {
+            reporter.warn(format!("entry {at} changed {key} again, and no run with --keep-specs saved that version"));
+            return Ok(Verdict::Inconclusive);
+        }
+        Ok(evidence_verdict)
     }
 
     fn not_found(&self, key: &JobKey) -> CommandError {
@@ -270,6 +280,7 @@ impl SpecCommand {
         Ok(())
     }
 
+    /// Returns the submitted file if it gives this job again or was asked for, and otherwise JSON.
     fn text(
         &self,
         spec: &JobSpec,

@@ -1,4 +1,4 @@
-//! `spec --version TAG`: which version of a job has a tag.
+//! Finds the version of a job that has a tag, for `spec --version TAG`.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +28,7 @@ impl VersionTags {
         })
     }
 
-    fn read(&mut self, state: &State) {
+    fn read_tags(&mut self, state: &State) {
         if state.job(&self.job).is_some() {
             let versions = state.versions(&fold(&self.job)).iter();
             self.versions =
@@ -39,21 +39,21 @@ impl VersionTags {
 
 impl Subscriber for VersionTags {
     fn base(&mut self, state: &State, _: Index, _: Term) {
-        self.read(state);
+        self.read_tags(state);
     }
 
     fn entry(&mut self, entry: Replayed<'_>) {
         let is_tagging = matches!(entry.message, Some(Ok(Message::JobVersionTag(_))));
         if is_tagging || entry.net.jobs.iter().any(|row| *row.key == self.job) {
-            self.read(entry.state);
+            self.read_tags(entry.state);
         }
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
-        self.read(rebased.state);
+        self.read_tags(rebased.state);
     }
 
     fn restore(&mut self, restored: Rebased<'_>) {
-        self.read(restored.state);
+        self.read_tags(restored.state);
     }
 }
