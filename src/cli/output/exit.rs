@@ -12,7 +12,7 @@ use crate::cli::error::CommandError;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Exit {
-    /// It worked, and where a question was asked nothing is wrong.
+    /// The command worked, and found nothing wrong.
     Success = 0,
     /// Something is wrong, what was compared differs, or nothing was found.
     Findings = 1,

@@ -1,4 +1,4 @@
-//! `--format` and the related options, and the writers for each format.
+//! Declares `--format` and the related options, and prints answers in the chosen format.
 
 use std::io::{BufWriter, IsTerminal, Write};
 
@@ -51,7 +51,7 @@ pub enum FormatChoice {
     Prometheus,
 }
 
-/// Any rows can be written so; the other formats are for an audit.
+/// Returns true for a format that suits any rows. SARIF and JUnit are only for an audit.
 fn is_general(format: Format) -> bool {
     !matches!(format, Format::Sarif | Format::Junit)
 }
@@ -75,9 +75,9 @@ pub fn formats_and_metrics() -> impl TypedValueParser<Value = FormatChoice> {
 pub struct Output {
     pub style: Style,
     pub show_secrets: bool,
-    /// `--format prometheus`. The style is then that of a table.
+    /// True with `--format prometheus`. The style is then that of a table.
     pub wants_metrics: bool,
-    /// No option decided on the format.
+    /// True if no option has chosen the format.
     is_default: bool,
 }
 
@@ -119,7 +119,7 @@ impl Output {
         Ok(Output { style, show_secrets: flags.unsafe_show_secrets, wants_metrics, is_default })
     }
 
-    /// Takes another format than a table where no option names one.
+    /// Uses this format in place of a table, unless an option has chosen one.
     pub fn by_default(&mut self, format: Format) {
         if self.is_default {
             self.style.format = format;
@@ -142,7 +142,7 @@ impl Output {
         if self.show_secrets { Redactor::showing() } else { Redactor::hiding() }
     }
 
-    /// A redactor that also hides the credentials among the variables that these replays have read so far.
+    /// Returns a redactor that also hides the credentials among the variables that these replays have read so far.
     pub fn redactor_for(&self, replays: &[&Replay]) -> Redactor {
         let mut redactor = self.redactor();
         for replay in replays {
@@ -155,7 +155,7 @@ impl Output {
         RowWriter::new(&self.style, fields, self.stdout())
     }
 
-    /// Prints rows that make no table: as JSON, or as CSV with these columns.
+    /// Prints rows that have no table form, as JSON or as CSV. `columns` has the names for CSV, separated by spaces.
     pub fn records<'r, R: JsonRow + 'r>(
         &self,
         columns: &'static str,
@@ -170,7 +170,7 @@ impl Output {
         render::document(&self.style, &json, self.stdout())
     }
 
-    /// Prints sentences, one a line, fitted to the terminal.
+    /// Prints lines fitted to the terminal, where IDs and times are shortened.
     pub fn text(&self, text: &str) -> Result<(), Error> {
         if self.style.width.is_some() { self.exact_text(&brief(text)) } else { self.exact_text(text) }
     }
@@ -196,9 +196,8 @@ impl Output {
     pub fn stdout(&self) -> Box<dyn Write> {
         const BUFFER: usize = 256 * 1024;
         let style = &self.style;
-        let json =
-            matches!(style.format, Format::Json | Format::Ndjson | Format::Sarif) && !(style.raw && style.jq.is_some());
-        if json {
+        let prints_raw_strings = style.raw && style.jq.is_some();
+        if matches!(style.format, Format::Json | Format::Ndjson | Format::Sarif) && !prints_raw_strings {
             Box::new(BufWriter::with_capacity(BUFFER, JsonOut { is_terminal: style.width.is_some() }))
         } else {
             Box::new(BufWriter::with_capacity(BUFFER, Out))

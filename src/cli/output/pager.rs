@@ -1,7 +1,7 @@
-//! Output that is longer than the terminal goes through a pager; nothing else does.
+//! Sends output through a pager if it is longer than the terminal.
 //!
-//! On a terminal, output is held back until the command is done, and messages wait behind it. The program has one
-//! standard output, so this state is global.
+//! On a terminal, output is held back until the command is done, and later messages wait until it has been shown. The
+//! program has one standard output, so this state is global.
 
 use std::io::{self, Write};
 use std::process::{Command, ExitStatus, Stdio};
@@ -15,15 +15,15 @@ const DEFAULT_PAGER: &str = "less";
 
 #[derive(Default)]
 struct Page {
-    /// `None` if output goes straight to standard output.
+    /// The output that is held back, or `None` if output goes straight to standard output.
     text: Option<Vec<u8>>,
-    /// Messages that wait.
-    said: Vec<String>,
-    /// Some output has left the program.
+    /// The lines for standard error that wait until the text has been shown.
+    messages: Vec<String>,
+    /// True once some output has left the program.
     has_printed: bool,
 }
 
-static PAGE: Mutex<Page> = Mutex::new(Page { text: None, said: Vec::new(), has_printed: false });
+static PAGE: Mutex<Page> = Mutex::new(Page { text: None, messages: Vec::new(), has_printed: false });
 
 fn page() -> MutexGuard<'static, Page> {
     PAGE.lock().unwrap_or_else(PoisonError::into_inner)
@@ -36,12 +36,12 @@ pub fn allow() {
     }
 }
 
-/// For output that goes on for as long as somebody looks.
+/// Turns the pager off, for output that has no end.
 pub fn never() {
     page().text = None;
 }
 
-/// Discards the output that is held back. False if some was printed already.
+/// Discards the output that is held back. Returns false if some output has already been printed.
 pub fn take_back() -> bool {
     let mut page = page();
     if let Some(text) = &mut page.text {
@@ -50,15 +50,14 @@ pub fn take_back() -> bool {
     !page.has_printed
 }
 
-/// The pager that the user wants: `RAFTSCOPE_PAGER`, `PAGER`, else `less`; none where the first of these that is set
-/// is empty or `cat`.
+/// Returns the first of `RAFTSCOPE_PAGER`, `PAGER` and `less` that is set, or `None` if that is empty or `cat`.
 fn program() -> Option<String> {
     if cfg!(windows) {
         return None;
     }
     let wanted = ["RAFTSCOPE_PAGER", "PAGER"].into_iter().find_map(|name| std::env::var(name).ok());
     let wanted = wanted.unwrap_or_else(|| DEFAULT_PAGER.to_owned());
-    Some(wanted).filter(|program| !matches!(program.trim(), "" | "cat"))
+    if matches!(wanted.trim(), "" | "cat") { None } else { Some(wanted) }
 }
 
 /// Shows a text in the pager until the user leaves it.
@@ -69,20 +68,22 @@ fn show(program: &str, text: &[u8]) -> io::Result<()> {
         command.args(["-c", program]);
     }
     command.stdin(Stdio::piped());
-    // Leave at once what fits, keep colours, and leave the text on the screen.
+    // These options make `less` quit if the text fits, keep colours, and leave the text on the screen.
     if std::env::var_os("LESS").is_none() {
         command.env("LESS", "FRX");
     }
     let mut child = command.spawn()?;
-    // Ctrl-C is the pager's, which goes on.
+    // Ctrl-C is meant for the pager, so it must not end this program.
     let _ = signal_hook::flag::register(signal_hook::consts::SIGINT, Arc::new(AtomicBool::new(false)));
-    // Whoever has seen enough closes the pipe.
-    let _ = child.stdin.take().map(|mut pipe| pipe.write_all(text));
+    if let Some(mut pipe) = child.stdin.take() {
+        // The write fails if the user quits before the end of the text.
+        let _ = pipe.write_all(text);
+    }
     let status = child.wait()?;
     if status.success() || was_interrupted(status) { Ok(()) } else { Err(io::Error::other(status.to_string())) }
 }
 
-/// Whether the user left the pager with Ctrl-C.
+/// Returns true if the user left the pager with Ctrl-C.
 fn was_interrupted(status: ExitStatus) -> bool {
     const SIGINT: i32 = 2;
     #[cfg(unix)]
@@ -107,7 +108,7 @@ pub fn print(text: &[u8]) -> io::Result<()> {
     streams::write_stdout(text).and_then(|()| streams::flush_stdout())
 }
 
-/// Standard output, or the page that is held back.
+/// Writes to standard output, or to the text that is held back for the pager.
 #[derive(Debug)]
 pub struct Out;
 
@@ -126,26 +127,26 @@ impl Write for Out {
     }
 }
 
-/// Keeps a line for standard error until what was written before it is seen; false where it can be said at once.
-pub fn keeps(line: &str) -> bool {
+/// Queues a line for standard error behind the output that is held back. Returns false if there is no such output.
+pub fn defer_message(line: &str) -> bool {
     let mut page = page();
-    let is_later = page.text.as_ref().is_some_and(|text| !text.is_empty());
-    if is_later {
-        page.said.push(line.to_owned());
+    let has_held_output = page.text.as_ref().is_some_and(|text| !text.is_empty());
+    if has_held_output {
+        page.messages.push(line.to_owned());
     }
-    is_later
+    has_held_output
 }
 
-/// Prints what is held back, or waits for the pager to be left; then says what was kept.
+/// Shows the output that is held back, through the pager if it is long, and then prints the queued messages.
 pub fn finish() -> io::Result<()> {
-    let Page { text, said, .. } = std::mem::take(&mut *page());
+    let Page { text, messages, .. } = std::mem::take(&mut *page());
     let text = text.unwrap_or_default();
     let is_long = terminal::height().is_some_and(|height| text.iter().filter(|byte| **byte == b'\n').count() >= height);
-    let written = match program().filter(|_| is_long) {
-        Some(program) => show_or_print(&program, &text),
-        None => print(&text),
+    let written = match program() {
+        Some(program) if is_long => show_or_print(&program, &text),
+        _ => print(&text),
     };
-    for line in said {
+    for line in messages {
         streams::write_stderr_line(&line);
     }
     written

@@ -1,4 +1,4 @@
-//! How far a long run has come: a bar on a terminal, for work that takes more than half a second.
+//! Shows a progress bar on a terminal, for work that takes more than half a second.
 
 use std::fmt;
 use std::time::Duration;
@@ -8,9 +8,9 @@ use indicatif::{HumanCount, ProgressBar, ProgressDrawTarget, ProgressState, Prog
 use raftscope::replay::{Replayed, Subscriber};
 use raftscope::types::Index;
 
-const QUIET_START: Duration = Duration::from_millis(500);
+const SHOW_AFTER: Duration = Duration::from_millis(500);
 /// The number of entries between two readings of the clock.
-const LOOK_EVERY: u64 = 256;
+const UPDATE_EVERY: u64 = 256;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum ProgressWhen {
@@ -24,13 +24,13 @@ pub enum ProgressWhen {
 #[derive(Debug)]
 pub struct Progress {
     first: Index,
-    /// Hidden until it is due.
+    /// The bar is hidden until `SHOW_AFTER` has passed.
     bar: ProgressBar,
-    is_due: bool,
+    waits_to_show: bool,
 }
 
 impl Progress {
-    /// A pass over the entries from `first` to `last`; `what` is a verb such as "reading".
+    /// Starts a pass over the entries from `first` to `last`. `what` is a verb such as "reading".
     pub fn new(when: ProgressWhen, what: &'static str, first: Index, last: Index) -> Self {
         let total = last.0.saturating_sub(first.0).saturating_add(1);
         let style =
@@ -38,20 +38,20 @@ impl Progress {
         let style =
             style.unwrap_or_else(|_| ProgressStyle::default_bar()).progress_chars("=> ").with_key("rate", write_rate);
         let bar = ProgressBar::with_draw_target(Some(total), ProgressDrawTarget::hidden());
-        Progress { first, bar: bar.with_style(style).with_message(what), is_due: when == ProgressWhen::Auto }
+        Progress { first, bar: bar.with_style(style).with_message(what), waits_to_show: when == ProgressWhen::Auto }
     }
 
     #[inline]
     pub fn tick(&mut self, index: Index) {
-        if index.0.is_multiple_of(LOOK_EVERY) {
-            self.look(index);
+        if index.0.is_multiple_of(UPDATE_EVERY) {
+            self.update(index);
         }
     }
 
-    fn look(&mut self, index: Index) {
-        if self.is_due && self.bar.elapsed() > QUIET_START {
+    fn update(&mut self, index: Index) {
+        if self.waits_to_show && self.bar.elapsed() > SHOW_AFTER {
             self.bar.set_draw_target(ProgressDrawTarget::stderr());
-            self.is_due = false;
+            self.waits_to_show = false;
         }
         self.bar.set_position(index.0.saturating_sub(self.first.0));
     }

@@ -1,4 +1,4 @@
-//! What the terminal can show, and what is said on stderr.
+//! Finds the size and the colours of the terminal, and prints messages on stderr through the `Reporter`.
 
 use std::cell::RefCell;
 use std::env;
@@ -16,24 +16,34 @@ use super::{pager, streams};
 use crate::cli::args::flags::{ColorWhen, MessageFlags};
 use crate::cli::error::CommandError;
 
-/// The width of the terminal that stdout is; `None` when it is none.
+// These are the terminal's codes for the colour of the word that begins a message.
+const DIM: &str = "2";
+const CYAN: &str = "36";
+const YELLOW: &str = "33";
+const BOLD_RED: &str = "1;31";
+
+/// Returns the width of the terminal, or `None` if stdout is not a terminal.
 pub fn width() -> Option<usize> {
     let out = io::stdout();
     if !out.is_terminal() {
         return None;
     }
-    let columns = env::var("COLUMNS").ok().and_then(|c| c.parse().ok()).filter(|c| *c > 0);
-    columns.or_else(|| terminal_size::terminal_size_of(out).map(|(w, _)| usize::from(w.0))).or(Some(80))
+    if let Ok(text) = env::var("COLUMNS")
+        && let Ok(columns @ 1..) = text.parse::<usize>()
+    {
+        return Some(columns);
+    }
+    Some(terminal_size::terminal_size_of(out).map_or(80, |(width, _)| usize::from(width.0)))
 }
 
-/// The number of lines that the terminal shows; `None` if stdout is none.
+/// Returns the number of lines that the terminal shows, or `None` if stdout is not a terminal.
 pub fn height() -> Option<usize> {
     let out = io::stdout();
     let size = if out.is_terminal() { terminal_size::terminal_size_of(out) } else { None };
     size.map(|(_, height)| usize::from(height.0)).filter(|height| *height > 0)
 }
 
-/// Whether a stream gets colours. The option wins over the environment, and NO_COLOR over the other variables.
+/// Returns true if a stream gets colours. The option wins over the environment, and NO_COLOR over the other variables.
 pub fn use_color(when: ColorWhen, terminal: bool) -> bool {
     match when {
         ColorWhen::Always => true,
@@ -51,8 +61,8 @@ pub fn use_color(when: ColorWhen, terminal: bool) -> bool {
 /// Prints notes, warnings, errors and progress on stderr.
 #[derive(Clone, Debug)]
 pub struct Reporter {
-    /// The least level that is shown; `None` for silence.
-    least: Option<Level>,
+    /// The lowest level that is shown, or `None` if no note or warning is.
+    min_level: Option<Level>,
     verbose: bool,
     /// False if the answer does not show the status that Nomad stored for a job.
     shows_job_status: bool,
@@ -72,16 +82,16 @@ struct Attempts {
     current: Vec<String>,
 }
 
-/// A command fails this early or not at all, and `--follow` must not collect messages for ever.
+/// A command that has to run again fails within this many messages, and `--follow` must not collect them for ever.
 const REMEMBERED_MESSAGES: usize = 100;
 
 impl Reporter {
     pub fn new(flags: &MessageFlags) -> Self {
-        let least = if flags.quiet { Level::Warning } else { Level::Note };
+        let min_level = if flags.quiet { Level::Warning } else { Level::Note };
         let progress = if flags.quiet { ProgressWhen::Never } else { flags.progress.unwrap_or_default() };
         let color = use_color(flags.color.unwrap_or_default(), io::stderr().is_terminal());
         Reporter {
-            least: Some(least),
+            min_level: Some(min_level),
             verbose: flags.verbose,
             shows_job_status: true,
             states_version: false,
@@ -92,10 +102,10 @@ impl Reporter {
         }
     }
 
-    /// For what goes wrong before the options are known.
+    /// Returns a reporter for what goes wrong before the options are known.
     pub fn without_options() -> Self {
         Reporter {
-            least: Some(Level::Note),
+            min_level: Some(Level::Note),
             verbose: false,
             shows_job_status: true,
             states_version: false,
@@ -106,48 +116,49 @@ impl Reporter {
         }
     }
 
-    /// A copy of this reporter that prints warnings and errors, but no notes or progress.
+    /// Returns a copy that prints warnings and errors, but no notes or progress.
     pub fn quieter(&self) -> Self {
-        Reporter { least: self.least.map(|_| Level::Warning), progress: ProgressWhen::Never, ..self.clone() }
+        Reporter { min_level: self.min_level.map(|_| Level::Warning), progress: ProgressWhen::Never, ..self.clone() }
     }
 
-    /// A copy of this reporter that prints notes about the stored status of jobs only with `--verbose`.
+    /// Returns a copy that prints notes about the stored status of jobs only with `--verbose`.
     pub fn without_job_status(&self) -> Self {
         Reporter { shows_job_status: false, ..self.clone() }
     }
 
-    /// A copy of this reporter that prints notes about the inferred version only with `--verbose`.
+    /// Returns a copy that prints notes about the inferred version, and about job status, only with `--verbose`.
     pub fn without_version(&self) -> Self {
         Reporter { states_version: true, ..self.without_job_status() }
     }
 
-    /// For a command without an end: no warning waits for one, and there is no progress.
+    /// Returns a copy that never holds a warning back and shows no progress, as a command without an end needs.
     pub fn immediate(&self) -> Self {
         Reporter { held: None, progress: ProgressWhen::Never, ..self.clone() }
     }
 
-    /// For a run that writes a ledger. Its answer does not say what happened to that file, so even a quiet run warns.
+    /// Returns a copy for a run that writes a ledger. The answer does not say what happened to that file, so even a
+    /// quiet run warns.
     pub fn for_ledger(&self) -> Self {
         if self.is_quiet() { self.immediate() } else { self.clone() }
     }
 
-    /// The command runs again.
+    /// Marks the start of another attempt at the command, which does not repeat the messages of the earlier ones.
     pub fn begin_again(&self) {
         let Attempts { earlier, current } = &mut *self.attempts.borrow_mut();
         earlier.append(current);
     }
 
-    /// Only warnings and errors are wanted.
+    /// Returns true if notes are not printed.
     pub fn is_quiet(&self) -> bool {
-        self.least.is_none_or(|least| least >= Level::Warning)
+        self.min_level.is_none_or(|min_level| min_level >= Level::Warning)
     }
 
-    /// One that says nothing, for a second run over the same evidence.
+    /// Returns a copy that prints no notes, warnings or progress, for a second run over the same evidence.
     pub fn muted(&self) -> Self {
-        Reporter { least: None, progress: ProgressWhen::Never, ..self.clone() }
+        Reporter { min_level: None, progress: ProgressWhen::Never, ..self.clone() }
     }
 
-    /// The progress of a pass over the entries from `first` to `last`; `what` is a verb.
+    /// Starts the progress bar of a pass over the entries from `first` to `last`. `what` is a verb.
     pub fn progress(&self, what: &'static str, first: Index, last: Index) -> Progress {
         Progress::new(self.progress, what, first, last)
     }
@@ -161,32 +172,32 @@ impl Reporter {
         self.verbose
     }
 
-    /// Printed only with `--verbose`.
+    /// Prints a message only with `--verbose`.
     pub fn detail(&self, text: &str) {
         if self.verbose && !self.is_quiet() {
-            self.line_of("detail", "2", text);
+            self.print_message("detail", DIM, text);
         }
     }
 
     pub fn note(&self, text: impl Into<String>) {
-        self.say(Level::Note, &text.into());
+        self.report(Level::Note, &text.into());
     }
 
     pub fn warn(&self, text: impl Into<String>) {
-        self.say(Level::Warning, &text.into());
+        self.report(Level::Warning, &text.into());
     }
 
     /// Warns once, even if `--quiet` is given and the command succeeds.
     pub fn warn_always(&self, text: &str) {
-        if !self.attempts.borrow().current.iter().any(|said| said == text) {
+        if !self.attempts.borrow().current.iter().any(|message| message == text) {
             self.immediate().warn(text);
         }
     }
 
-    fn say(&self, level: Level, text: &str) {
-        let color = if level == Level::Note { "36" } else { "33" };
+    fn report(&self, level: Level, text: &str) {
+        let color = if level == Level::Note { CYAN } else { YELLOW };
         let Attempts { earlier, current } = &mut *self.attempts.borrow_mut();
-        if self.least.is_none_or(|least| level < least) || earlier.iter().any(|said| said == text) {
+        if self.min_level.is_none_or(|min_level| level < min_level) || earlier.iter().any(|message| message == text) {
             return;
         }
         if current.len() < REMEMBERED_MESSAGES {
@@ -194,36 +205,39 @@ impl Reporter {
         }
         match &self.held {
             Some(held) => held.borrow_mut().push(text.to_owned()),
-            None => self.line_of(level.word(), color, text),
+            None => self.print_message(level.word(), color, text),
         }
     }
 
-    /// Prints the warnings that `--quiet` held back: the command did not succeed.
+    /// Prints the warnings that `--quiet` has held back. Call it when the command does not succeed.
     pub fn release(&self) {
-        let held = self.held.as_ref().map(|held| held.take());
-        for text in held.into_iter().flatten() {
-            self.line_of(Level::Warning.word(), "33", &text);
+        let Some(held) = &self.held else { return };
+        for text in held.take() {
+            self.print_message(Level::Warning.word(), YELLOW, &text);
         }
     }
 
-    /// Prints the error that ends the run, unless it is one that needs no words.
+    /// Prints the error that ends the run, unless it counts as a success, as a closed pipe does.
     pub fn error(&self, error: &CommandError) {
         if Exit::from(error) != Exit::Success {
-            self.line_of("error", "1;31", &error.to_string());
+            self.print_message("error", BOLD_RED, &error.to_string());
         }
     }
 
-    fn line_of(&self, word: &str, color: &str, text: &str) {
+    fn print_message(&self, word: &str, color: &str, text: &str) {
         let width = terminal_size::terminal_size_of(io::stderr()).map(|(width, _)| usize::from(width.0));
         let text = hanging(&format!("{word}: {}", visible(text)), width.filter(|width| *width > 0)).join("\n");
-        let painted = || text.replacen(word, &format!("\x1b[{color}m{word}\x1b[0m"), 1);
-        say(&if self.color { painted() } else { text });
+        if self.color {
+            write_line(&text.replacen(word, &format!("\x1b[{color}m{word}\x1b[0m"), 1));
+        } else {
+            write_line(&text);
+        }
     }
 }
 
 impl Notes for &Reporter {
     fn add(&mut self, level: Level, text: String) {
-        self.say(level, &text);
+        self.report(level, &text);
     }
 
     fn wants_details(&self) -> bool {
@@ -232,19 +246,19 @@ impl Notes for &Reporter {
 
     fn note_on_version(&mut self, text: String) {
         if !self.states_version || self.verbose {
-            self.say(Level::Note, &text);
+            self.report(Level::Note, &text);
         }
     }
 
     fn warn_of_version(&mut self, text: String) {
         if !self.states_version || self.verbose {
-            self.say(Level::Warning, &text);
+            self.report(Level::Warning, &text);
         }
     }
 
     fn note_on_job_status(&mut self, text: String) {
         if self.shows_job_status || self.verbose {
-            self.say(Level::Note, &text);
+            self.report(Level::Note, &text);
         }
     }
 
@@ -261,14 +275,14 @@ impl Notes for &Reporter {
     }
 }
 
-/// Prints a line of other people's making on stderr, harmless but else as it is.
+/// Prints a line from a jq expression on stderr, unchanged except that control characters are escaped.
 pub fn plain(text: &str) {
-    say(&visible(text));
+    write_line(&visible(text));
 }
 
 /// Writes a line on stderr, after the output if a pager holds that back.
-fn say(line: &str) {
-    if !pager::keeps(line) {
+fn write_line(line: &str) {
+    if !pager::defer_message(line) {
         streams::write_stderr_line(line);
     }
 }
