@@ -1,4 +1,4 @@
-//! The old options of `audit`, and `watch`, the old name of `audit --follow`.
+//! Declares the old options of `audit`, and `watch`, which is the old name of `audit --follow`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -32,7 +32,7 @@ pub struct OldAuditFlags {
     #[arg(long, value_name = "FILE", value_parser = baseline::destination)]
     #[arg(conflicts_with = "follow")]
     pub write_baseline: Option<PathBuf>,
-    /// Set by `watch`.
+    /// The time between two reads of the log, which only `watch` sets.
     #[arg(skip)]
     pub interval: Option<Duration>,
 }

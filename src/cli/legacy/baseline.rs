@@ -1,4 +1,6 @@
-//! `--baseline` and `--write-baseline`: a file of known findings, which do not fail an audit.
+//! Implements `--baseline` and `--write-baseline`. A baseline is a file of known findings, which do not fail an audit.
+//!
+//! Each *line* of a baseline is the fingerprint of a finding.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -36,7 +38,7 @@ pub struct Fingerprint {
     kind: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     namespace: Option<Arc<str>>,
-    /// The job, if the finding names no parent.
+    /// The parent job, or the job itself if the finding names no parent.
     #[serde(skip_serializing_if = "Option::is_none")]
     parent: Option<Arc<str>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -54,10 +56,11 @@ impl Fingerprint {
     }
 
     /// A line about a counter accepts that counter whether or not it is negative at the moment.
-    fn accepts(&self, found: &Fingerprint) -> bool {
-        let has_negative = [self, found].iter().any(|one| one.kind == FindingKind::Negative.name());
-        (&self.namespace, &self.parent, &self.counter) == (&found.namespace, &found.parent, &found.counter)
-            && (self.kind == found.kind || has_negative)
+    fn accepts(&self, finding: &Fingerprint) -> bool {
+        let negative = FindingKind::Negative.name();
+        let is_same_count =
+            self.namespace == finding.namespace && self.parent == finding.parent && self.counter == finding.counter;
+        is_same_count && (self.kind == finding.kind || self.kind == negative || finding.kind == negative)
     }
 
     fn job(&self) -> Option<JobKey> {
@@ -73,14 +76,14 @@ impl Fingerprint {
         }
     }
 
-    /// Returns true if the line is of a kind that every audit looks for, and that can fail this one.
+    /// Returns true if every audit looks for findings of this line's kind, and such a finding can fail under `fail_on`.
     fn can_excuse(&self, fail_on: FailOn) -> bool {
         let Some(&kind) = FindingKind::ALL.iter().find(|kind| kind.name() == self.kind) else { return false };
         let lasting = Finding { until: Some(Until::Never), ..Finding::new(kind, Default::default()) };
         kind != FindingKind::RestartBelowThreshold && (self.counter.is_some() || fail_on.fails(&lasting))
     }
 
-    /// Returns true if the selection can have hidden no finding that needs this line.
+    /// Returns true if the selection cannot have hidden a finding that this line accepts.
     fn is_within(&self, selection: &Selection, fail_on: FailOn) -> bool {
         let filter = &selection.filter;
         let range = selection.range;
@@ -125,9 +128,10 @@ impl Baseline {
             return;
         }
         let faults = report.faults.iter().filter(|fault| fault.wrong_now || fail_on.objects_to_fault(fault));
-        let others = report.findings.iter().filter(|f| f.until == Some(Until::Never) || fail_on.objects_to(f));
+        let others =
+            report.findings.iter().filter(|finding| finding.until == Some(Until::Never) || fail_on.objects_to(finding));
         let needed: BTreeSet<_> = faults.flat_map(|fault| &fault.findings).chain(others).map(Fingerprint::of).collect();
-        let unneeded = self.findings.iter().filter(|line| !needed.iter().any(|found| line.accepts(found)));
+        let unneeded = self.findings.iter().filter(|line| !needed.iter().any(|fingerprint| line.accepts(fingerprint)));
         let stale: Vec<_> =
             unneeded.filter(|line| line.can_excuse(fail_on) && line.is_within(selection, fail_on)).collect();
         if stale.is_empty() {
@@ -145,8 +149,8 @@ impl Baseline {
 
 impl AcceptedFindings for Baseline {
     fn accepts(&self, finding: &Finding) -> bool {
-        let found = Fingerprint::of(finding);
-        self.findings.iter().any(|line| line.accepts(&found))
+        let fingerprint = Fingerprint::of(finding);
+        self.findings.iter().any(|line| line.accepts(&fingerprint))
     }
 }
 
@@ -160,17 +164,20 @@ pub fn destination(path: &str) -> Result<PathBuf, String> {
 pub fn write(report: &AuditReport, path: &Path, reporter: &Reporter) -> Result<(), CommandError> {
     let findings = report.all_findings().into_iter().map(Fingerprint::of).collect();
     let baseline = Baseline { schema_version: SCHEMA_VERSION, findings };
-    let save = || -> std::io::Result<()> {
-        let path = path.canonicalize().or_else(|_| std::path::absolute(path))?;
-        let folder = path.parent().unwrap_or(&path);
-        // `create_new` gives the usual permissions; a temporary file would be private.
-        let mut draft = tempfile::Builder::new().make_in(folder, |draft| File::create_new(draft))?;
-        writeln!(draft, "{}", serde_json::to_string_pretty(&baseline)?)?;
-        draft.persist(&path)?;
-        Ok(())
-    };
-    save().map_err(|error| CommandError::usage(format!("--write-baseline {}: {error}", path.display())))?;
+    save(&baseline, path)
+        .map_err(|error| CommandError::usage(format!("--write-baseline {}: {error}", path.display())))?;
     reporter.note(format!("findings written to {}: {}", path.display(), baseline.findings.len()));
+    Ok(())
+}
+
+/// Replaces the file in one step, so that a failure leaves the old baseline.
+fn save(baseline: &Baseline, path: &Path) -> std::io::Result<()> {
+    let path = path.canonicalize().or_else(|_| std::path::absolute(path))?;
+    let folder = path.parent().unwrap_or(&path);
+    // `create_new` gives the usual permissions; a temporary file would be private.
+    let mut draft = tempfile::Builder::new().make_in(folder, |draft| File::create_new(draft))?;
+    writeln!(draft, "{}", serde_json::to_string_pretty(baseline)?)?;
+    draft.persist(&path)?;
     Ok(())
 }
 

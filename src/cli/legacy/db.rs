@@ -1,4 +1,4 @@
-//! `--db` of `state`, `timeline` and `report`.
+//! Implements `--db` for `state`, `timeline` and `report`.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! `export --format`.
+//! Implements `export --format`, and writes the tables of a ledger as CSV or NDJSON.
 
 use std::fs::File;
 use std::io::{BufWriter, Read, Write};
@@ -47,7 +47,7 @@ impl ExportFormatFlag {
 
 fn names_database(output: &Path) -> bool {
     match output.metadata() {
-        Ok(found) => found.is_file() && (found.len() == 0 || matches!(LedgerFile::open(output), Ok(Some(_)))),
+        Ok(file) => file.is_file() && (file.len() == 0 || matches!(LedgerFile::open(output), Ok(Some(_)))),
         Err(_) => [".db", ".sqlite", ".sqlite3"].iter().any(|ending| output.to_string_lossy().ends_with(ending)),
     }
 }
@@ -82,14 +82,17 @@ fn write_tables(
             OutputFile::create(&path, |file| is_export_of(&table, file)).map_err(|e| cannot_write(&path, e))?;
         write(&table, &output.file).map_err(|error| match error {
             CommandError { cause: Error::Output(e), .. } => cannot_write(&path, e),
-            other => other,
+            error => error,
         })?;
         complete.push((output, path));
     }
-    complete.into_iter().try_for_each(|(output, path)| output.finish().map_err(|e| cannot_write(&path, e)))
+    for (output, path) in complete {
+        output.finish().map_err(|e| cannot_write(&path, e))?;
+    }
+    Ok(())
 }
 
-/// In both formats, an earlier export begins with the names of the first two columns.
+/// Returns true if a file is an earlier export of the table. In both formats, it begins with the first two columns.
 fn is_export_of(table: &ExportTable<'_>, file: File) -> bool {
     let [first, second, ..] = table.columns.as_slice() else { return false };
     let mut head = Vec::new();

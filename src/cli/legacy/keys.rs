@@ -1,4 +1,4 @@
-//! JSON keys of the first release in `audit` and `why`.
+//! Adds the keys of the first release to the JSON of `audit` and `why`.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,8 @@ pub struct AuditDocument<'a> {
     pub preview: Option<&'a ReconcilePreview>,
 }
 
-/// The rows have `more` only if `counts_later` is true.
+/// Returns the rows of NDJSON. If `counts_later` is true, the first row of each fingerprint gets the key `more`, which
+/// counts the other findings with that fingerprint.
 pub fn finding_rows<'a>(
     answer: &'a AuditAnswer,
     findings: Vec<&'a Finding>,

@@ -1,4 +1,4 @@
-//! `restarts --plan`.
+//! Implements `restarts --plan`, which prints what `nomad job restart` would do.
 
 use clap::Args;
 use jiff::SignedDuration;
@@ -30,7 +30,7 @@ pub struct PlanFlags {
     /// Plan the restart of this job.
     #[arg(long, requires = "plan")]
     job: Option<String>,
-    /// That of `--namespace`, if several have a job of that name.
+    /// The value of `--namespace`, which is needed if several namespaces have a job of that name.
     #[arg(skip)]
     pub namespace: Option<String>,
     /// Restart only this task group.
@@ -100,11 +100,14 @@ impl PlanFlags {
     }
 
     fn end(&self) -> PlannedEnd {
-        let cancelled = self.cancel_after.map(PlannedEnd::CancelAfter);
-        cancelled.or(self.pause_after.map(PlannedEnd::PauseAfter)).unwrap_or_default()
+        match (self.cancel_after, self.pause_after) {
+            (Some(batch), _) => PlannedEnd::CancelAfter(batch),
+            (None, Some(batch)) => PlannedEnd::PauseAfter(batch),
+            (None, None) => PlannedEnd::default(),
+        }
     }
 
-    /// The job in the given namespace, or else in the only one that has it.
+    /// Returns the job in the given namespace, or else in the only namespace that has it.
     fn key(&self, state: &State) -> Result<JobKey, CommandError> {
         let id = self.job.as_deref().unwrap_or_default();
         let mut namespaces: Vec<&str> = match &self.namespace {

@@ -1,4 +1,4 @@
-//! `audit --preview-reconcile`: the counts that `nomad system reconcile summaries` would change.
+//! Implements `audit --preview-reconcile`, which lists the counts that `nomad system reconcile summaries` would change.
 
 use std::sync::Arc;
 
@@ -28,6 +28,7 @@ struct RecountedJob {
     namespace: Arc<str>,
     job: Arc<str>,
     now: JobView,
+    /// The job after the reconcile.
     then: JobView,
 }
 
@@ -67,22 +68,33 @@ impl ReconcilePreview {
 
 impl Subscriber for ReconcilePreview {
     fn entry(&mut self, entry: Replayed<'_>) {
-        self.jobs.extend(entry.net.summaries.iter().filter_map(|row| {
-            let job = entry.state.job(row.key)?;
-            let before = row.before?;
-            let after = row.after?;
+        for row in &entry.net.summaries {
+            let (Some(job), Some(before), Some(after)) = (entry.state.job(row.key), row.before, row.after) else {
+                continue;
+            };
             // A reconcile always drops the groups of a parent and the children of any other job.
-            let differs =
-                if job.is_parent() { before.children != after.children } else { counted(before).ne(counted(after)) };
-            let now = JobView::of(Some(job), Some(before))?;
-            let then = JobView::of(Some(job), Some(after))?;
-            differs.then(|| RecountedJob { namespace: row.key.namespace.clone(), job: row.key.id.clone(), now, then })
-        }));
+            let differs = if job.is_parent() {
+                before.children != after.children
+            } else {
+                nonzero_groups(before).ne(nonzero_groups(after))
+            };
+            if differs
+                && let Some(now) = JobView::of(Some(job), Some(before))
+                && let Some(then) = JobView::of(Some(job), Some(after))
+            {
+                self.jobs.push(RecountedJob {
+                    namespace: row.key.namespace.clone(),
+                    job: row.key.id.clone(),
+                    now,
+                    then,
+                });
+            }
+        }
     }
 }
 
-/// The groups that count anything. Queued is left out: a scheduler inside the server decides it.
-fn counted(summary: &Summary) -> impl Iterator<Item = (&str, GroupSummary)> {
+/// Returns the groups that count anything. Queued is left out, because a scheduler inside the server decides it.
+fn nonzero_groups(summary: &Summary) -> impl Iterator<Item = (&str, GroupSummary)> {
     let groups = summary.groups.iter().map(|(name, group)| (&**name, GroupSummary { queued: None, ..*group }));
     groups.filter(|(_, group)| *group != GroupSummary { queued: None, ..GroupSummary::default() })
 }

@@ -1,4 +1,4 @@
-//! `--from-index`, and `@TIME` as the value of `--since`.
+//! Parses `--from-index`, and `@TIME` as the value of `--since`.
 
 use clap::Args;
 use raftscope::replay::range::LogMoment;

@@ -1,4 +1,4 @@
-//! `report --job` and `--all`.
+//! Declares `report --job` and `report --all`, which choose the charts.
 
 use clap::Args;
 use raftscope::report::assembly::ChartChoice;

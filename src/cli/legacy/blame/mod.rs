@@ -21,13 +21,13 @@ use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::verdict;
 use crate::cli::args::source::{EvidenceSource, ReplayRequest};
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
 mod units;
 
-use crate::cli::error::CommandError;
 use units::{CountUnit, UnitTracer};
 
 static FIELDS: &[Field<CountUnit>] = &[
@@ -88,8 +88,8 @@ impl BlameCommand {
         let source = EvidenceSource::at(invocation, &self.replay, &path, reporter)?;
         let replay = source.start_replay(&self.selection, ReplayRequest::HISTORY, reporter)?;
         let mut replay = replay.ok_or_else(|| CommandError::out_of_evidence("there are no entries to blame"))?;
-        let rows = &self.selection;
-        let mut tracer = UnitTracer { id: &id, types: &rows.types, parents: BTreeMap::new() };
+        let selection = &self.selection;
+        let mut tracer = UnitTracer { id: &id, types: &selection.types, parents: BTreeMap::new() };
         replaying::run(&mut replay, &mut [&mut tracer], reporter)?;
         let parent = self.choose(&tracer, replay.state())?;
         let mut units = tracer.parents.remove(&parent).unwrap_or_default().into_units(&parent, replay.state());
@@ -100,20 +100,21 @@ impl BlameCommand {
                 status: unit.child_status.as_deref().map(Into::into),
                 ..JobFact::of(&parent)
             };
-            Some(unit.at.index) >= replay.since() && rows.wants_job(child, &unit.at, replay.last())
+            replay.since().is_none_or(|since| unit.at.index >= since)
+                && selection.wants_job(child, &unit.at, replay.last())
         });
-        units.truncate(rows.limit.unwrap_or(usize::MAX));
+        units.truncate(selection.limit.unwrap_or(usize::MAX));
         self.print(&parent, replay.state().summary(&parent).and_then(|summary| summary.children), &units)?;
         Ok(source.exit(verdict::of_replay(replay, reporter)))
     }
 
-    /// Prefers a job that exists at the end to one that was purged.
+    /// Chooses among the jobs that have the ID in different namespaces. A job that still exists wins over a purged one.
     fn choose(&self, tracer: &UnitTracer<'_>, end: &State) -> Result<JobKey, CommandError> {
         let fits = |key: &&JobKey| self.namespace.as_deref().is_none_or(|namespace| *namespace == *key.namespace);
         let (existing, purged): (Vec<&JobKey>, Vec<&JobKey>) =
             tracer.parents.keys().filter(fits).partition(|key| end.summary(key).is_some());
-        if let ([one], _) | ([], [one]) = (existing.as_slice(), purged.as_slice()) {
-            return Ok((*one).clone());
+        if let ([only], _) | ([], [only]) = (existing.as_slice(), purged.as_slice()) {
+            return Ok((*only).clone());
         }
         let id = tracer.id;
         let namespaces = tracer.parents.keys().map(|key| &*key.namespace).collect::<Vec<_>>();

@@ -1,4 +1,7 @@
 //! Traces each unit of a parent's counters to the entry that added it.
+//!
+//! A counter of 3 has three *units*. Each counter has an *account* that lists its units: a child that enters the status
+//! adds one, and a child that leaves it removes its unit again, or else adds a unit of -1.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,23 +15,23 @@ use raftscope::replay::{Rebased, Replayed, Subscriber};
 use raftscope::types::{Index, JobKey, Term};
 use serde::Serialize;
 
-/// In the order of [`Counter::ALL`].
+/// The status that each counter counts, in the order of [`Counter::ALL`].
 const STATUSES: [&str; 3] = ["pending", "running", "dead"];
 
 /// Bounds the memory that a damaged snapshot can ask for with a huge counter.
-const MOST_UNITS: u64 = 1_000_000;
+const MAX_UNITS: u64 = 1_000_000;
 
 /// An increment that still counts, or a decrement that had no increment.
 #[derive(Serialize)]
 pub struct CountUnit {
     counter: Counter,
-    /// 1 or -1.
+    /// This is 1 or -1.
     pub change: i64,
     #[serde(flatten)]
     pub at: EntryRef,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub child: Option<Arc<str>>,
-    /// At the end of the replay; `None` if the child is gone.
+    /// The child's status at the end of the replay, or `None` if the child is gone.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub child_status: Option<String>,
 }
@@ -61,6 +64,7 @@ impl Account {
     }
 }
 
+/// The accounts of one parent's Pending, Running and Dead.
 pub struct ParentAccounts([Account; 3]);
 
 impl Default for ParentAccounts {
@@ -98,19 +102,20 @@ impl ParentAccounts {
                 }
             }
         }
-        self.settle(parent, entry.state, at);
+        self.match_stored_counters(parent, entry.state, at);
     }
 
-    /// Whether the summary was created or removed, or a reconcile made up for unmatched decrements.
+    /// Returns true if the entry created or removed the summary, or is a reconcile that cancels unmatched decrements.
     fn starts_over(&self, parent: &JobKey, entry: &Replayed<'_>) -> bool {
         let Some(row) = entry.net.summaries.iter().find(|row| row.key == parent) else { return false };
         let is_reconcile = matches!(entry.message, Some(Ok(Message::ReconcileJobSummaries(_))));
         let mut units = self.0.iter().flat_map(|account| &account.units);
-        row.before.is_none() || row.after.is_none() || is_reconcile && units.any(|unit| unit.change < 0)
+        row.before.is_none() || row.after.is_none() || (is_reconcile && units.any(|unit| unit.change < 0))
     }
 
-    /// If the stored counters differ from the accounts, `at` set them. Existing children explain as many units as they can.
-    fn settle(&mut self, parent: &JobKey, state: &State, at: &EntryRef) {
+    /// Rebuilds the accounts if they differ from the stored counters, and attributes every unit to the entry `at`. Each
+    /// existing child of the right status gets one unit.
+    fn match_stored_counters(&mut self, parent: &JobKey, state: &State, at: &EntryRef) {
         let stored = state.summary(parent).and_then(|summary| summary.children).unwrap_or_default().as_array();
         if self.0.each_ref().map(|account| account.sum) == stored {
             return;
@@ -122,7 +127,7 @@ impl ParentAccounts {
             let mut children = children.into_iter();
             account.units.clear();
             account.sum = 0;
-            for _ in 0..value.unsigned_abs().min(MOST_UNITS) {
+            for _ in 0..value.unsigned_abs().min(MAX_UNITS) {
                 account.push(value.signum(), at, children.next());
             }
         }
@@ -137,7 +142,7 @@ pub struct UnitTracer<'t> {
 }
 
 impl UnitTracer<'_> {
-    fn meet(&mut self, key: &JobKey) {
+    fn track_if_wanted(&mut self, key: &JobKey) {
         if *key.id == *self.id {
             self.parents.entry(key.clone()).or_default();
         }
@@ -147,10 +152,10 @@ impl UnitTracer<'_> {
 impl Subscriber for UnitTracer<'_> {
     fn base(&mut self, state: &State, index: Index, term: Term) {
         for job in state.jobs() {
-            self.meet(&job.key);
+            self.track_if_wanted(&job.key);
         }
         for (parent, accounts) in &mut self.parents {
-            accounts.settle(parent, state, &EntryRef::snapshot(index, term));
+            accounts.match_stored_counters(parent, state, &EntryRef::snapshot(index, term));
         }
     }
 
@@ -160,7 +165,7 @@ impl Subscriber for UnitTracer<'_> {
 
     fn entry(&mut self, entry: Replayed<'_>) {
         for row in &entry.net.summaries {
-            self.meet(row.key);
+            self.track_if_wanted(row.key);
         }
         for (parent, accounts) in &mut self.parents {
             let has_moved = entry.step.moves.iter().any(|moved| moved.parent == *parent);
