@@ -16,13 +16,22 @@ impl FromStr for Retention {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let span = text.parse::<Span>().ok();
         // Somebody who means six months by `6m` must not lose all but six minutes.
-        let is_ambiguous = text.trim_start_matches(|c: char| c.is_ascii_digit()).trim().eq_ignore_ascii_case("m");
+        if is_number_with_m(text) {
+            return Err(format!("invalid period {text:?}: m could mean minutes or months; try 30min or 180d"));
+        }
+        let span = text.parse::<Span>().ok();
         let period = span.and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()).ok());
-        let period = period.filter(|period| period.is_positive() && !is_ambiguous);
+        let period = period.filter(SignedDuration::is_positive);
         period.map(Retention).ok_or_else(|| format!("invalid period {text:?}; try 90d, 52w, 12h or 30min"))
     }
+}
+
+/// Returns true for a single number with the unit `m`, such as `6m`, `+6M` or `1.5m`. In `1h30m`, the unit is clear.
+fn is_number_with_m(text: &str) -> bool {
+    let Some(number) = text.trim().strip_suffix(['m', 'M']) else { return false };
+    // A period can have a decimal comma.
+    number.trim_end().replace(',', ".").parse::<f64>().is_ok()
 }
 
 /// Applies a retention period in steps, because each one rewrites a row for every live job.

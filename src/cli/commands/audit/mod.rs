@@ -6,7 +6,9 @@
 use std::path::PathBuf;
 
 use jiff::Timestamp;
+use raftscope::audit::report::FailOn;
 use raftscope::error::Error;
+use raftscope::ledger::LedgerFile;
 use raftscope::render::Format;
 use raftscope::replay::{self, Purpose, StartOptions};
 use raftscope::run::auditor::{AuditAnswer, AuditRequest, AuditSource, OtherCopies, audit};
@@ -39,6 +41,9 @@ struct AuditOutcome {
 
 impl AuditCommand {
     pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
+        if self.fail_on == FailOn::New && self.db.is_none() {
+            return Err(missing_ledger(&self.paths, invocation));
+        }
         self.selection.add_namespace(&self.namespace);
         let request = SourceRequest::new(invocation, &self.replay, &self.paths, OperandForm::JobAndServers);
         let source = request.or_cluster(&self.live, LiveNeed::Counts).resolve(&mut self.selection, reporter)?;
@@ -120,6 +125,26 @@ impl AuditCommand {
     fn ledger_reporter(&self, reporter: &Reporter) -> Reporter {
         if self.db.is_some() { reporter.for_ledger() } else { reporter.clone() }
     }
+}
+
+/// Returns the error for `--fail-on new` without `--db`.
+fn missing_ledger(operands: &[PathBuf], invocation: &Invocation) -> CommandError {
+    let error = CommandError::usage(
+        "--fail-on new needs --db, because only a ledger remembers which faults earlier runs have reported",
+    );
+    let is_ledger = |path: &&PathBuf| path.is_file() && matches!(LedgerFile::open(path), Ok(Some(_)));
+    if let Some(ledger) = operands.iter().find(is_ledger) {
+        let option = format!("--db {}", quote(&ledger.to_string_lossy()));
+        return error.with_hint(format!("write `{option}`, and give a server's log as PATH"));
+    }
+    let mut command = "raftscope audit --fail-on new --db ledger.db".to_owned();
+    if invocation.has(OptionId::IgnoreGaps) {
+        command += " --ignore-gaps";
+    }
+    for operand in operands {
+        command += &format!(" {}", quote(&operand.to_string_lossy()));
+    }
+    error.with_hint(format!("add it, as in `{command}`"))
 }
 
 /// Suggests auditing one path alone, if several paths gave no answer and one of them has a snapshot but no log.
