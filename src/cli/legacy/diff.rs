@@ -1,4 +1,5 @@
-//! Computes the key `.jobs` of `diff --rules A --rules B`, which lists the jobs whose status or counts differ at the end.
+//! Computes the key `.jobs` of `diff --rules A --rules B`, which lists the jobs whose status or counts differ at the
+//! end.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

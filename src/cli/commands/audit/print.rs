@@ -129,8 +129,8 @@ impl AuditCommand {
         answer.shorten(limit, self.fail_on);
     }
 
-    /// Returns the rows of NDJSON and CSV, one for each finding. `--limit` keeps the findings that fail the audit first,
-    /// and then the most severe ones.
+    /// Returns the rows of NDJSON and CSV, one for each finding. `--limit` keeps the findings that fail the audit
+    /// first, and then the most severe ones.
     fn rows<'a>(&self, answer: &'a AuditAnswer, reporter: &Reporter) -> Vec<&'a Finding> {
         let mut rows = answer.rows(&self.request().plan);
         let limit = self.selection.max_rows();

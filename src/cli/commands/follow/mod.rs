@@ -48,7 +48,8 @@ pub fn check_format(output: &Output, rows: &str) -> Result<(), CommandError> {
 }
 
 impl ReplayFlags {
-    /// Returns true if one replay can continue as the log grows. It cannot if the log is altered or the range has an end.
+    /// Returns true if one replay can continue as the log grows. It cannot if the log is altered, or if the range
+    /// has an end.
     pub fn can_continue(&self, range: Range) -> bool {
         self.skip.is_empty() && self.patch.is_empty() && self.appended.append.is_empty() && range.until.is_none()
     }

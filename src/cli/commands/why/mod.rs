@@ -187,8 +187,8 @@ impl WhyCommand {
         }
     }
 
-    /// Prints the events of a subject. For an allocation or an evaluation, a first replay finds the chain of causes that
-    /// led to it. For a job, it traces the allocation or evaluation that best explains the job.
+    /// Prints the events of a subject. For an allocation or an evaluation, a first replay finds the chain of causes
+    /// that led to it. For a job, it traces the allocation or evaluation that best explains the job.
     fn trace(
         &self,
         mut subject: Subject,
