@@ -6,14 +6,15 @@
 use std::path::PathBuf;
 
 use jiff::Timestamp;
+use raftscope::audit::report::FailOn;
 use raftscope::error::Error;
+use raftscope::ledger::LedgerFile;
 use raftscope::render::Format;
 use raftscope::replay::{self, Purpose, StartOptions};
 use raftscope::run::auditor::{AuditAnswer, AuditRequest, AuditSource, OtherCopies, audit};
 use raftscope::support::shell::quote;
 
-use crate::cli::args::invocation::Invocation;
-use crate::cli::args::invocation::OptionId;
+use crate::cli::args::invocation::{Invocation, OptionId};
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::source::live::LiveNeed;
 use crate::cli::args::source::verdict::Verdict;
@@ -40,6 +41,9 @@ struct AuditOutcome {
 
 impl AuditCommand {
     pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
+        if self.fail_on == FailOn::New && self.db.is_none() {
+            return Err(missing_ledger(&self.paths, invocation));
+        }
         self.selection.add_namespace(&self.namespace);
         let request = SourceRequest::new(invocation, &self.replay, &self.paths, OperandForm::JobAndServers);
         let source = request.or_cluster(&self.live, LiveNeed::Counts).resolve(&mut self.selection, reporter)?;
@@ -110,9 +114,9 @@ impl AuditCommand {
             return Ok(AuditOutcome { answer: AuditAnswer::of_nothing(source.path())?, preview: None });
         };
         let answer = audit(AuditSource::Replay(&mut replay), &request, &self.ledger_reporter(reporter))?;
-        let preview = self.old.preview_reconcile.then(|| ReconcilePreview::of(&mut replay, &answer)).transpose()?;
+        let preview = if self.old.preview_reconcile { Some(ReconcilePreview::of(&mut replay, &answer)?) } else { None };
         if !self.follow {
-            // To free a large state takes longer than to find what is wrong in it, and the program ends now.
+            // Freeing a large state takes longer than auditing it, and the program is about to end.
             std::mem::forget(replay);
         }
         Ok(AuditOutcome { answer, preview })
@@ -123,7 +127,27 @@ impl AuditCommand {
     }
 }
 
-/// Adds the command that works to the error of several paths, if one of them is a state that answers by itself.
+/// Returns the error for `--fail-on new` without `--db`.
+fn missing_ledger(operands: &[PathBuf], invocation: &Invocation) -> CommandError {
+    let error = CommandError::usage(
+        "--fail-on new needs --db, because only a ledger remembers which faults earlier runs have reported",
+    );
+    let is_ledger = |path: &&PathBuf| path.is_file() && matches!(LedgerFile::open(path), Ok(Some(_)));
+    if let Some(ledger) = operands.iter().find(is_ledger) {
+        let option = format!("--db {}", quote(&ledger.to_string_lossy()));
+        return error.with_hint(format!("write `{option}`, and give a server's log as PATH"));
+    }
+    let mut command = "raftscope audit --fail-on new --db ledger.db".to_owned();
+    if invocation.has(OptionId::IgnoreGaps) {
+        command += " --ignore-gaps";
+    }
+    for operand in operands {
+        command += &format!(" {}", quote(&operand.to_string_lossy()));
+    }
+    error.with_hint(format!("add it, as in `{command}`"))
+}
+
+/// Suggests auditing one path alone, if several paths gave no answer and one of them has a snapshot but no log.
 fn suggest_state(error: CommandError, paths: &[PathBuf]) -> CommandError {
     let is_state = |path: &&PathBuf| {
         replay::open(path).is_ok_and(|evidence| evidence.log.bounds().is_none() && !evidence.snapshots.is_empty())
