@@ -3,7 +3,7 @@
 //! Such a line fails, and its error gives the command that works. A command that asks a running cluster is never run
 //! unasked, because only `--live` allows a request.
 //!
-//! `rules.rs` corrects the guesses about a running cluster, and `files.rs` those about a log or a backup. `words.rs`
+//! `rules.rs` corrects the guesses about a running cluster, and `files/` those about a log or a backup. `words.rs`
 //! has the other tools' words.
 
 pub mod files;
