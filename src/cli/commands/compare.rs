@@ -23,7 +23,7 @@ use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
 /// The maximum number of differences that the text output describes.
-const SHOWN: usize = 20;
+const MAX_DIFFERENCES_SHOWN: usize = 20;
 
 /// Compare the logs and the states of a cluster's servers.
 #[derive(Args, Debug)]
@@ -62,11 +62,11 @@ impl CompareCommand {
         all_different("compare", &paths)?;
         let source = EvidenceSource::at_paths(invocation, &ReplayFlags::default(), paths, reporter)?;
         invocation.warn_of_unused(&[OptionId::Verbose], "on `compare`, which prints all that it knows", reporter);
-        let given = source.open_servers(reporter)?;
-        let mut comparison = compare::compare(&given)?;
+        let servers = source.open_servers(reporter)?;
+        let mut comparison = compare::compare(&servers)?;
         let rules = self.rules.rules(reporter);
-        compare::compare_states(&given, &mut comparison, rules, &mut self.output.redactor(), reporter)?;
-        self.tell(&comparison, reporter);
+        compare::compare_states(&servers, &mut comparison, rules, &mut self.output.redactor(), reporter)?;
+        self.report_limits(&comparison, reporter);
         // A difference wins over a lack of evidence.
         let exit = match comparison.verdict {
             ComparisonVerdict::Differ | ComparisonVerdict::DifferentClusters => Exit::Findings,
@@ -82,8 +82,8 @@ impl CompareCommand {
         Ok(exit)
     }
 
-    /// What limits the answer, for stderr.
-    fn tell(&self, comparison: &Comparison, reporter: &Reporter) {
+    /// Prints notes and warnings about the parts of the logs that could not be compared.
+    fn report_limits(&self, comparison: &Comparison, reporter: &Reporter) {
         for server in &comparison.servers {
             let path = &server.path;
             if !server.content_compared {
@@ -94,7 +94,7 @@ impl CompareCommand {
             for damage in &server.damage {
                 reporter.warn(format!("{path}: {damage}"));
             }
-            for hole in server.missing.iter().filter(|m| m.why == Why::Hole) {
+            for hole in server.missing.iter().filter(|missing| missing.why == Why::Hole) {
                 let lost = entries(hole.first_index, hole.last_index);
                 reporter.warn(format!("{path}: the log is missing {lost}, and no snapshot covers the gap"));
             }
@@ -119,6 +119,7 @@ impl CompareCommand {
     }
 }
 
+/// Describes the comparison for people: the verdict, the differences, each server, and what is committed.
 fn text(comparison: &Comparison) -> String {
     let mut lines = Vec::new();
     let is_separation = |difference: &Difference| {
@@ -136,22 +137,23 @@ fn text(comparison: &Comparison) -> String {
         ComparisonVerdict::DifferentClusters => "These are logs of different clusters.".to_owned(),
         ComparisonVerdict::NotComparable => "The logs cannot be compared: they do not overlap.".to_owned(),
     });
-    for difference in comparison.differences.iter().take(SHOWN) {
+    for difference in comparison.differences.iter().take(MAX_DIFFERENCES_SHOWN) {
         lines.push(String::new());
-        lines.push(format!("{}: {}", word(difference.kind), difference.detail));
+        lines.push(format!("{}: {}", kind_label(difference.kind), difference.detail));
         if difference.last_index > difference.first_index && difference.kind == DifferenceKind::Divergence {
             lines.push(format!("  The logs differ in {}.", entries(difference.first_index, difference.last_index)));
         }
         if difference.kind != DifferenceKind::State && !is_separation(difference) {
-            lines.extend(difference.groups.iter().map(group));
+            lines.extend(difference.groups.iter().map(holders_line));
         }
     }
-    if let Some(more) = comparison.differences.len().checked_sub(SHOWN).filter(|more| *more > 0) {
+    let more = comparison.differences.len().saturating_sub(MAX_DIFFERENCES_SHOWN);
+    if more > 0 {
         lines.push(String::new());
         lines.push(format!("Use --format ndjson to see {}.", counted(more, "more difference")));
     }
     lines.push(String::new());
-    lines.extend(comparison.servers.iter().map(server));
+    lines.extend(comparison.servers.iter().map(server_line));
     lines.push(String::new());
     lines.push(comparison.shared.as_ref().map_or("The logs share no entry.".to_owned(), overlap));
     if let Some(newest) = &comparison.most_up_to_date {
@@ -165,7 +167,7 @@ fn text(comparison: &Comparison) -> String {
             counted(voters, "voter")
         ));
     }
-    lines.push(committed(comparison));
+    lines.push(commit_line(comparison));
     lines.push(String::new());
     lines.join("\n")
 }
@@ -186,7 +188,7 @@ fn overlap(shared: &Shared) -> String {
     )
 }
 
-fn word(kind: DifferenceKind) -> &'static str {
+fn kind_label(kind: DifferenceKind) -> &'static str {
     match kind {
         DifferenceKind::Divergence => "Divergence",
         DifferenceKind::Corruption | DifferenceKind::LogMatching => "Conflict",
@@ -196,7 +198,8 @@ fn word(kind: DifferenceKind) -> &'static str {
     }
 }
 
-fn group(group: &Holders) -> String {
+/// Describes one version of an entry, and names the servers that hold it.
+fn holders_line(group: &Holders) -> String {
     let who = group.servers.join(", ");
     let mut text = format!("  {who}: term {}", group.term);
     if let Some(kind) = &group.log_type {
@@ -217,7 +220,7 @@ fn group(group: &Holders) -> String {
     text
 }
 
-fn server(server: &ServerSummary) -> String {
+fn server_line(server: &ServerSummary) -> String {
     let mut text = match (server.first_index, server.last_index) {
         (Some(first), Some(last)) => format!("{}: {}", server.path, entries(first, last)),
         _ => format!("{}: no log", server.path),
@@ -245,7 +248,8 @@ fn server(server: &ServerSummary) -> String {
         .concat()
 }
 
-fn committed(comparison: &Comparison) -> String {
+/// Says how far the log is proven to be committed, and by what.
+fn commit_line(comparison: &Comparison) -> String {
     let committed = &comparison.committed;
     let proof = match committed.by {
         Some(CommitProof::Majority) => "A majority",

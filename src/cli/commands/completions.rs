@@ -1,4 +1,4 @@
-//! `completions`: the completion script of a shell.
+//! The `completions` command prints the completion script of a shell.
 
 use clap::{Args, CommandFactory};
 use clap_complete::Shell;

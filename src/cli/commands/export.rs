@@ -1,4 +1,4 @@
-//! `export`: the ledger's tables as Parquet.
+//! The `export` command writes the tables of a ledger as Parquet. A log is first recorded in a temporary ledger.
 
 use std::path::{Path, PathBuf};
 
@@ -89,11 +89,11 @@ impl ExportCommand {
                 return Err(CommandError::usage("a ledger is exported whole, as parquet, csv or ndjson"));
             }
             let info = file.info()?;
-            let all = file.event_span(&Range::default(), ())?;
+            let whole_span = file.event_span(&Range::default(), ())?;
             let owner = owner(info.cluster_id.and_then(|id| id.parse().ok()));
             let last = info.last_index.unwrap_or_default();
             file.export(|ledger| self.write(ledger, format, owner, last, reporter))??;
-            return Ok(source.exit(judge(&all, reporter)));
+            return Ok(source.exit(judge(&whole_span, reporter)));
         }
         let selection = Selection::within(self.range.get(), &self.types.0);
         let replay = source.start_replay(&selection, ReplayRequest::HISTORY, reporter)?;
@@ -115,7 +115,7 @@ impl ExportCommand {
         Ok(source.exit(verdict::of_replay(replay, reporter)))
     }
 
-    /// Only Parquet needs an `owner`.
+    /// Writes the tables. Only Parquet needs an `owner`, so the other formats ignore its error.
     fn write(
         &self,
         ledger: &Ledger,

@@ -1,4 +1,4 @@
-//! `find`: the first index after which a jq expression over the state is true.
+//! The `find` command finds the first entry after which a jq expression over the state is true.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -146,10 +146,10 @@ impl FindCommand {
             hits: Vec::new(),
             last_state: Index(0),
             gap_ends: Vec::new(),
-            failed: None,
+            error: None,
         };
         replaying::run(&mut replay, &mut [&mut search], reporter)?;
-        match search.failed {
+        match search.error {
             Some(CommandError { cause: Error::Jq(text), .. }) => {
                 let at = replay.reached.index;
                 return Err(CommandError::usage(format!("find: the expression fails after entry {at}: {text}")));
@@ -175,9 +175,13 @@ impl FindCommand {
         let first_match = search.hits.first().map_or(Index(u64::MAX), |hit| hit.at.index);
         let base = replay.base.index();
         let has_older_entries = replay.evidence.log.bounds().is_some_and(|(oldest, _)| oldest <= base);
-        let before_base = (has_older_entries || matches!(replay.base, Base::Nothing(_))).then_some(base);
-        let mut last_unsearched = before_base.into_iter().chain(search.gap_ends.iter().copied());
-        let last = last_unsearched.rfind(|last| search.from < *last && (self.changes || *last <= first_match))?;
+        // Each of these indexes ends a run of entries that were not searched.
+        let mut run_ends = Vec::new();
+        if has_older_entries || matches!(replay.base, Base::Nothing(_)) {
+            run_ends.push(base);
+        }
+        run_ends.extend(&search.gap_ends);
+        let last = run_ends.into_iter().rfind(|last| search.from < *last && (self.changes || *last <= first_match))?;
         let earlier = if search.hits.is_empty() || self.changes { "one of them" } else { "an earlier entry" };
         Some(format!(
             "some entries up to index {last} have no state and were not searched, so {earlier} may match; to search \
@@ -194,24 +198,28 @@ struct Search<'s> {
     types: &'s MessageTypes,
     /// Selects the entries and snapshots after which the expression is tried.
     moments: Filter,
-    /// `None` unless the filter selects by parent, job or namespace.
+    /// This is `None` unless the filter selects by parent, job or namespace.
     attribution: Option<Attribution>,
+    /// The first index of the range.
     from: Index,
+    /// The last index of the log.
     last: Index,
-    /// Each entry has to be tried to know what changed, and not only the wanted ones.
+    /// True for `--changes`. The expression is then tried after every entry, even if the filter rejects it.
     changes: bool,
     limit: usize,
     hits: Vec<Hit>,
+    /// The index of the last entry or snapshot that the replay has reached.
     last_state: Index,
     /// The snapshots from which the replay has continued after a hole.
     gap_ends: Vec<Index>,
-    failed: Option<CommandError>,
+    error: Option<CommandError>,
 }
 
 impl Search<'_> {
-    fn take(&mut self, at: &EntryRef, by: &str, is_wanted: bool, outputs: Result<Vec<FoundValue>, CommandError>) {
+    /// Keeps the outputs of the expression as hits if the filter wants this moment, and an error in any case.
+    fn add_hits(&mut self, at: &EntryRef, by: &str, is_wanted: bool, outputs: Result<Vec<FoundValue>, CommandError>) {
         match outputs {
-            Err(error) => self.failed = Some(error),
+            Err(error) => self.error = Some(error),
             Ok(outputs) if is_wanted => {
                 let hits = outputs.into_iter().map(|output| Hit { at: at.clone(), by: by.into(), output });
                 self.hits.extend(hits.take(self.limit - self.hits.len()));
@@ -220,6 +228,7 @@ impl Search<'_> {
         }
     }
 
+    /// Returns true if the range and the filter select this entry. It must see every entry, to remember deleted rows.
     fn wants(&mut self, entry: Replayed<'_>) -> bool {
         let attributed = self.attribution.as_mut().map(|attribution| {
             attribution.remember_deleted(&entry);
@@ -239,11 +248,12 @@ impl Search<'_> {
         self.moments.matches(&facts, self.last)
     }
 
+    /// Tries the expression on the whole state of a snapshot, from which the search then continues.
     fn start(&mut self, state: &State, at: &EntryRef) {
         let EntryRef { index, term, .. } = *at;
         self.last_state = index;
         if let Err(error) = self.finder.start(state) {
-            self.failed = Some(error.into());
+            self.error = Some(error.into());
             return;
         }
         self.senders.base(state);
@@ -251,7 +261,7 @@ impl Search<'_> {
             index > Index(0) && index >= self.from && self.moments.matches_snapshot(state, index, term, self.last);
         if self.changes || is_wanted {
             let outputs = self.finder.try_all(state);
-            self.take(at, "", is_wanted, outputs.map_err(CommandError::from));
+            self.add_hits(at, "", is_wanted, outputs.map_err(CommandError::from));
         }
     }
 }
@@ -278,15 +288,20 @@ impl Subscriber for Search<'_> {
         }
         self.last_state = entry.record.index;
         self.senders.entry(&entry);
-        let wanted = self.wants(entry);
-        let outputs = self.finder.entry(&entry, wanted || self.changes);
+        let is_wanted = self.wants(entry);
+        let outputs = self.finder.entry(&entry, is_wanted || self.changes);
         if !outputs.as_ref().is_ok_and(Vec::is_empty) {
             let sender = EntrySender::of_entry(entry, self.bodies, &mut self.senders);
-            self.take(&EntryRef::of(entry.record, self.types), &sender.by, wanted, outputs.map_err(CommandError::from));
+            self.add_hits(
+                &EntryRef::of(entry.record, self.types),
+                &sender.by,
+                is_wanted,
+                outputs.map_err(CommandError::from),
+            );
         }
     }
 
     fn is_done(&self) -> bool {
-        self.failed.is_some() || self.hits.len() >= self.limit
+        self.error.is_some() || self.hits.len() >= self.limit
     }
 }

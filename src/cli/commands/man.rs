@@ -1,4 +1,4 @@
-//! `man`: the manual pages, as roff. A terminal gets the same descriptions as plain text.
+//! The `man` command prints a manual page as roff. A terminal gets the same descriptions as plain text.
 
 use clap::{Args, CommandFactory};
 use raftscope::types::suggest;
@@ -30,8 +30,8 @@ impl ManCommand {
         page.build();
         if let Some(name) = &self.command {
             let hint = suggest::hint(name, page.get_subcommands().map(clap::Command::get_name));
-            let found = page.find_subcommand(name).cloned();
-            page = found.ok_or_else(|| CommandError::usage(format!("man: there is no command `{name}`{hint}")))?;
+            let subcommand = page.find_subcommand(name).cloned();
+            page = subcommand.ok_or_else(|| CommandError::usage(format!("man: there is no command `{name}`{hint}")))?;
         }
         if terminal::width().is_some() {
             return crate::cli::print_paged(&help::in_full(&crate::cli::Cli::command(), self.command.as_deref()));
@@ -44,7 +44,7 @@ impl ManCommand {
     }
 }
 
-/// The section of the examples of `--help`, which clap_mangen leaves out: each on lines of its own.
+/// Writes the examples of `--help` as a section of roff, because clap_mangen leaves them out.
 fn examples(help: &clap::builder::StyledStr) -> String {
     let mut section = ".SH EXAMPLES\n.nf\n".to_owned();
     // Its first line is the heading.

@@ -1,4 +1,4 @@
-//! `rules`: the switches in which Nomad versions differ.
+//! The `rules` command lists the switches of the state machine in which Nomad versions differ.
 
 use clap::Args;
 use raftscope::fsm::rules::{self, RuleRow};
@@ -18,10 +18,10 @@ const PULL_REQUESTS: Field<RuleRow> =
     Field::text("Pull requests", "pull_requests").shown(|row| row.pull_requests.join(", ").into());
 const WHAT: Field<RuleRow> = Field::text("What", "summary");
 
-static LIST: &[Field<RuleRow>] = &[SWITCH, SINCE, PULL_REQUESTS, WHAT];
-static ONE: &[Field<RuleRow>] =
+static NO_VERSION: &[Field<RuleRow>] = &[SWITCH, SINCE, PULL_REQUESTS, WHAT];
+static ONE_VERSION: &[Field<RuleRow>] =
     &[SWITCH, Field::text("On", "a").shown(|row| yes_or_no(row.a)), SINCE, PULL_REQUESTS, WHAT];
-static TWO: &[Field<RuleRow>] = &[
+static TWO_VERSIONS: &[Field<RuleRow>] = &[
     SWITCH,
     Field::text("A", "a").shown(|row| yes_or_no(row.a)),
     Field::text("B", "b").shown(|row| yes_or_no(row.b)),
@@ -30,8 +30,8 @@ static TWO: &[Field<RuleRow>] = &[
     WHAT,
 ];
 
-fn yes_or_no(has: Option<bool>) -> Cell {
-    if has == Some(true) { "yes".into() } else { Cell::toned("no", Tone::Dim) }
+fn yes_or_no(is_on: Option<bool>) -> Cell {
+    if is_on == Some(true) { "yes".into() } else { Cell::toned("no", Tone::Dim) }
 }
 
 /// List the rules in which versions of Nomad differ, with their pull requests.
@@ -56,15 +56,22 @@ pub struct RulesCommand {
 
 impl RulesCommand {
     pub fn run(self, _: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
-        let needs_log =
-            || CommandError::usage(format!("`auto` needs a log; name a version, such as {}", Version::NEWEST));
         let versions: Option<Vec<_>> = self.versions.iter().map(|name| name.rules(reporter)).collect();
-        let versions = versions.ok_or_else(needs_log)?;
+        let Some(versions) = versions else {
+            return Err(CommandError::usage(format!(
+                "`auto` needs a log; name a version, such as {}",
+                Version::NEWEST
+            )));
+        };
         let rows = rules::compare(&versions);
         if versions.len() > 1 && rows.is_empty() {
             reporter.note(format!("{} and {} replay every log alike", versions[0].name(), versions[1].name()));
         }
-        let fields = [LIST, ONE, TWO][versions.len().min(2)];
+        let fields = match versions.len() {
+            0 => NO_VERSION,
+            1 => ONE_VERSION,
+            _ => TWO_VERSIONS,
+        };
         self.output.rows(fields).write_all(&rows)?;
         Ok(Exit::Success)
     }

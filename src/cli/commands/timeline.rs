@@ -1,4 +1,4 @@
-//! `timeline`: every index at which a job's status or summary changed.
+//! The `timeline` command lists every entry that changed a job's status or summary.
 
 use std::collections::BTreeMap;
 use std::collections::HashSet;
@@ -150,9 +150,9 @@ impl TimelineCommand {
         };
         let evidence = replay.evidence.clone();
         let reconstruction = replay.reconstruction();
-        let mut found = FoundRows {
+        let mut collector = RowCollector {
             rows: Vec::new(),
-            wanted: &self.selection,
+            selection: &self.selection,
             last_state: Index(0),
             from: replay.since().unwrap_or_default(),
             to: replay.range.1,
@@ -162,15 +162,15 @@ impl TimelineCommand {
             lacks_state: matches!(replay.base, Base::Nothing(_)),
             counted_parents: reconstruction.ranges.iter().flat_map(|range| range.opening.keys()).collect(),
         };
-        replaying::run(&mut replay, &mut [&mut found], reporter)?;
-        found.add_reconstructed_up_to(replay.range.1);
+        replaying::run(&mut replay, &mut [&mut collector], reporter)?;
+        collector.add_reconstructed_up_to(replay.range.1);
         if let Some(clause) = ReconstructedRanges::in_replay(&replay).clause() {
             reporter.note(clause);
         }
         if let Err(no_state) = replay.check_last_state() {
-            return self.print_without_state(&found.rows, no_state.into(), reporter);
+            return self.print_without_state(&collector.rows, no_state.into(), reporter);
         }
-        self.print(&found.rows)?;
+        self.print(&collector.rows)?;
         Ok(verdict::of_replay(replay, reporter))
     }
 
@@ -242,33 +242,38 @@ impl TimelineCommand {
     }
 }
 
-struct FoundRows<'p> {
+/// Collects the rows along a replay, and adds the reconstructed rows of the entries that have no state.
+struct RowCollector<'p> {
     rows: Vec<ListedRow>,
-    wanted: &'p Selection,
+    selection: &'p Selection,
     /// The last entry that was replayed, or the last snapshot.
     last_state: Index,
+    /// The first index of the range.
     from: Index,
+    /// The last index of the range.
     to: Index,
+    /// The last index of the log.
     last: Index,
     log: &'p dyn Log,
     reconstruction: &'p Reconstruction,
     /// True if the replay starts from nothing. The rows of parents then come only from the reconstruction.
     lacks_state: bool,
+    /// The parents whose counts were reconstructed.
     counted_parents: HashSet<&'p JobKey>,
 }
 
-impl FoundRows<'_> {
+impl RowCollector<'_> {
     /// Adds a row if the filter lets it through. `facts` are those of the entry, without jobs.
     fn add(&mut self, listed: ListedRow, parent: Option<&str>, facts: &Facts<'_>) {
         let row = &listed.row;
         if self.is_done() {
             return;
         }
-        let filter = &self.wanted.filter;
+        let filter = &self.selection.filter;
         if !filter.is_empty() {
             let job = JobFact {
                 parent: Some(parent.unwrap_or_default().into()),
-                status: row.view.as_ref().map(|v| v.status.as_str().into()),
+                status: row.view.as_ref().map(|view| view.status.as_str().into()),
                 ..JobFact::of(&row.job)
             };
             if !filter.matches(&Facts { jobs: vec![job], ..facts.clone() }, self.last) {
@@ -281,12 +286,12 @@ impl FoundRows<'_> {
     fn wants(&self, record: &Record<'_>) -> bool {
         let Record { index, term, .. } = *record;
         (self.from..=self.to).contains(&index)
-            && self.wanted.filter.may_match(index, term, carried::entry_type(record), self.last)
+            && self.selection.filter.may_match(index, term, carried::entry_type(record), self.last)
     }
 
     /// Returns what the filter needs to know of an entry, without its jobs.
     fn facts<'r>(&self, record: &Record<'r>) -> Facts<'r> {
-        let filter = &self.wanted.filter;
+        let filter = &self.selection.filter;
         if !filter.needs_body() {
             return Facts::of(record.index, record.term, carried::entry_type(record));
         }
@@ -295,7 +300,7 @@ impl FoundRows<'_> {
 
     /// Adds the rows of the entries between the last state and `last`.
     fn add_reconstructed_up_to(&mut self, last: Index) {
-        let FoundRows { log, reconstruction, .. } = *self;
+        let RowCollector { log, reconstruction, .. } = *self;
         let first = std::mem::replace(&mut self.last_state, last).next();
         let ranges = reconstruction.after(first.prev()).iter();
         let entries = ranges.flat_map(|range| range.entries.range(first..));
@@ -310,7 +315,7 @@ impl FoundRows<'_> {
             return;
         }
         let facts = self.facts(record);
-        let EntryRef { index, term, entry: name, time } = EntryRef::of(record, &self.wanted.types);
+        let EntryRef { index, term, entry: name, time } = EntryRef::of(record, &self.selection.types);
         for (key, job) in entry.changed_jobs() {
             if !self.lacks_state || entry.parents.contains_key(key) {
                 let row = TimelineRow { index, term, time, entry: name.to_string(), job: key.clone(), view: job.view };
@@ -319,18 +324,18 @@ impl FoundRows<'_> {
         }
     }
 
-    /// Rows of a snapshot; a job's parent is looked up in the first of the states that has the job.
+    /// Adds a row for each of these jobs of a snapshot. A job's parent comes from the first of the states that has the job.
     fn snapshot(&mut self, jobs: BTreeMap<JobKey, Option<JobView>>, states: &[&State], index: Index, term: Term) {
         let facts = Facts::of(index, term, EntryType::Snapshot);
-        for job in jobs {
-            let parent = states.iter().find_map(|s| s.job(&job.0)).map(|j| j.parent_id.to_string());
-            let row = TimelineRow { entry: "snapshot".into(), ..TimelineRow::new(index, term, job) };
+        for (key, view) in jobs {
+            let parent = states.iter().find_map(|state| state.job(&key)).map(|job| job.parent_id.to_string());
+            let row = TimelineRow { entry: "snapshot".into(), ..TimelineRow::new(index, term, (key, view)) };
             self.add(ListedRow { row, reconstructed: false }, parent.as_deref(), &facts);
         }
     }
 }
 
-impl Subscriber for FoundRows<'_> {
+impl Subscriber for RowCollector<'_> {
     fn base(&mut self, state: &State, index: Index, term: Term) {
         self.add_reconstructed_up_to(index);
         if (self.from..=self.to).contains(&index) && index > Index(0) {
@@ -363,17 +368,18 @@ impl Subscriber for FoundRows<'_> {
             return;
         }
         let facts = self.facts(record);
-        let name = EntryRef::of(record, &self.wanted.types).entry.to_string();
+        let name = EntryRef::of(record, &self.selection.types).entry.to_string();
         let time = EntryTime::of(&entry);
-        for job in changed {
-            let parent = parent(&job.0, &entry);
-            let row = TimelineRow { time, entry: name.clone(), ..TimelineRow::new(record.index, record.term, job) };
+        for (key, view) in changed {
+            let parent = parent(&key, &entry);
+            let row =
+                TimelineRow { time, entry: name.clone(), ..TimelineRow::new(record.index, record.term, (key, view)) };
             self.add(ListedRow { row, reconstructed: false }, parent.as_deref(), &facts);
         }
     }
 
     fn is_done(&self) -> bool {
-        self.wanted.limit.is_some_and(|limit| self.rows.len() >= limit)
+        self.selection.limit.is_some_and(|limit| self.rows.len() >= limit)
     }
 }
 
@@ -383,7 +389,7 @@ fn parent(key: &JobKey, entry: &Replayed<'_>) -> Option<String> {
     entry.state.job(key).or_else(deleted).map(|job| job.parent_id.to_string())
 }
 
-/// `web: running 2, complete 1; db: -`: the numbers that are not zero.
+/// Lists the counts of each group that are not zero, as in `web: running 2 complete 1; db: -`.
 pub fn groups(view: &JobView) -> String {
     let Some(groups) = &view.groups else { return "no summary".into() };
     let texts = groups.iter().map(|(name, group)| format!("{name}: {}", numbers(group)));

@@ -1,4 +1,4 @@
-//! The command that `at` runs: its environment, its signals and its exit code.
+//! Runs the command that `at` is given, and handles its environment, its signals and its exit code.
 
 use std::ffi::OsStr;
 use std::io::{self, ErrorKind};
@@ -33,9 +33,9 @@ enum Listener {
 /// Runs the command, or a shell if there is none, and returns the exit code that a shell would report.
 pub fn run_with_api(at: &AtCommand, replay: Replay, redactor: Redactor, reporter: &Reporter) -> Result<i32, Error> {
     let words = &at.command;
-    let place = if at.tcp { "a loopback port" } else { "a temporary socket" };
-    let failed = |error: io::Error| Error::Room(format!("cannot serve the API on {place}: {error}").into());
-    // Caught before the folder exists, so that none of them leaves it behind.
+    let endpoint = if at.tcp { "a loopback port" } else { "a temporary socket" };
+    let failed = |error: io::Error| Error::Room(format!("cannot serve the API on {endpoint}: {error}").into());
+    // The signals are caught before the socket's folder exists, so that no signal leaves that folder behind.
     let signals = Signals::new([SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM]).map_err(failed)?;
     let listener = if at.tcp { ApiPort::bind(0).map(Listener::Port) } else { ApiSocket::bind().map(Listener::Socket) };
     let listener = listener.map_err(failed)?;
@@ -74,12 +74,14 @@ pub fn run_with_api(at: &AtCommand, replay: Replay, redactor: Redactor, reporter
     })
 }
 
-/// Tokens, TLS settings and the like. Listing the harmless ones also covers what later releases add.
+/// Returns true for a variable such as a token or a TLS setting. Only the harmless variables are listed, so that those
+/// of later releases are removed too.
 fn is_cluster_setting(name: &str) -> bool {
     name.starts_with("NOMAD_") && name != "NOMAD_NAMESPACE" && !name.starts_with("NOMAD_CLI_")
 }
 
-/// The user's shell without its start-up files, which often point `NOMAD_ADDR` and `NOMAD_TOKEN` at a real cluster.
+/// Returns the user's shell without its start-up files, which often point `NOMAD_ADDR` and `NOMAD_TOKEN` at a real
+/// cluster.
 fn shell(index: Index) -> Command {
     let preferred = env::var_os("SHELL").unwrap_or_default();
     let flag = match Path::new(&preferred).file_name().and_then(OsStr::to_str) {
@@ -107,7 +109,7 @@ fn supervise(mut child: Child, mut signals: Signals, terminate: Signal) -> io::R
             SIGTERM => terminate,
             other => Signal::try_from(other)?,
         };
-        // This fails for a command that changed its user. It is still waited for.
+        // This fails if the command has changed its user. The loop then still waits for it.
         let _ = kill(Pid::from_raw(child.id().cast_signed()), signal);
     }
     child.wait()

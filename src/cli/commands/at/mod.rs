@@ -22,9 +22,8 @@ use crate::cli::args::flags::TypeNames;
 use crate::cli::args::invocation::Invocation;
 use crate::cli::args::operands;
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::verdict;
+use crate::cli::args::source::{EvidenceSource, partial, verdict};
 use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
@@ -87,7 +86,7 @@ impl AtCommand {
         let mut replay = opened
             .start_replay(&plan, StartOptions::default(), reporter)?
             .ok_or_else(|| CommandError::out_of_evidence("the log is empty"))?;
-        crate::cli::args::source::partial::note_missing_tables(replay.state(), reporter);
+        partial::note_missing_tables(replay.state(), reporter);
         replaying::run(&mut replay, &mut [], reporter)?;
         for reason in replay.reached.reasons() {
             reporter.warn(reason);
@@ -114,7 +113,7 @@ impl AtCommand {
     }
 }
 
-/// `entry 1609`, with its time if the log has one.
+/// Returns words such as `entry 1609`, with the entry's time if the log has one.
 pub fn entry_words(replay: &Replay, index: Index) -> Result<String, CommandError> {
     let time = EntryTime::at(&*replay.evidence.log, index)?.map(|at| format!(" ({})", times::of_entry(at)));
     Ok(format!("entry {index}{}", time.unwrap_or_default()))

@@ -1,4 +1,4 @@
-//! `diff A B` for two backups or logs: compares the last state of each.
+//! Implements `diff PATH PATH`, which compares the last states of two backups or logs.
 
 use std::path::{Path, PathBuf};
 
@@ -46,11 +46,14 @@ fn is_moment(operand: &Path) -> bool {
     operand.to_string_lossy().parse::<LogMoment>().is_ok()
 }
 
-/// The operands, if they are two paths. Text that is a moment stays one, even if a file has that name.
+/// Returns the operands if they are two paths. Text that is a moment stays one, even if a file has that name.
 pub fn two_paths(operands: &[PathBuf]) -> Option<[&Path; 2]> {
     let [a, b] = operands else { return None };
-    let is_path = |path: &PathBuf| path.exists() || path.to_string_lossy().contains(['/', '.']);
-    (!operands.iter().any(|operand| is_moment(operand)) && operands.iter().any(is_path)).then_some([a, b])
+    if is_moment(a) || is_moment(b) {
+        return None;
+    }
+    let is_path = |path: &Path| path.exists() || path.to_string_lossy().contains(['/', '.']);
+    if is_path(a) || is_path(b) { Some([a, b]) } else { None }
 }
 
 impl DiffCommand {
@@ -65,11 +68,13 @@ impl DiffCommand {
         let mut old = self.last_state(&old_source, reporter)?;
         let new_source = EvidenceSource::at(invocation, &self.replay, b, reporter)?;
         let mut new = self.last_state(&new_source, reporter)?;
-        let rows = &self.selection;
+        let selection = &self.selection;
         // A job that came or went is in only one of them.
-        rows.filter.check(&old.evidence).or_else(|_| rows.filter.check(&new.evidence))?;
-        rows.look_up_name(&mut new).or_else(|_| rows.look_up_name(&mut old))?;
-        if old.state().cluster_id().zip(new.state().cluster_id()).is_some_and(|(old, new)| old != new) {
+        selection.filter.check(&old.evidence).or_else(|_| selection.filter.check(&new.evidence))?;
+        selection.look_up_name(&mut new).or_else(|_| selection.look_up_name(&mut old))?;
+        if let (Some(old_id), Some(new_id)) = (old.state().cluster_id(), new.state().cluster_id())
+            && old_id != new_id
+        {
             reporter.note(format!("{} and {} are from different clusters", a.display(), b.display()));
         }
         let mut tables = tables(&self.tables);
@@ -78,8 +83,8 @@ impl DiffCommand {
             tables.retain(|table| *table != TableName::AutopilotConfig);
         }
         let has_tables = [&old, &new].map(|replay| self.keep_whole(&mut tables, replay.state(), reporter));
-        let mut before = ComparedState::new(&old, &tables, rows, self.output.style.format)?;
-        let mut after = ComparedState::new(&new, &tables, rows, self.output.style.format)?;
+        let mut before = ComparedState::new(&old, &tables, selection, self.output.style.format)?;
+        let mut after = ComparedState::new(&new, &tables, selection, self.output.style.format)?;
         let selects_other_rows = sides::align(&mut before, &mut after);
         let changes = diff::between(
             DiffSide { tables: &before.selected, bodies: &LogBodies::of(&old.evidence) },
@@ -90,12 +95,16 @@ impl DiffCommand {
         if self.output.style.format == Format::Table {
             let [from, to] = [&old, &new].map(|replay| entry_words(replay, replay.reached.index));
             self.output.text(&format!("from {}, {}, to {}, {}\n\n", a.display(), from?, b.display(), to?))?;
-            self.output.text(&overview::text(&changes, &new, rows.limit)?)?;
+            self.output.text(&overview::text(&changes, &new, selection.limit)?)?;
         }
-        let is_narrowed = !self.tables.is_empty() || !rows.filter.is_empty() || rows.limit.is_some();
-        match overview::counts(&changes).filter(|_| self.output.style.format == Format::Table && !is_narrowed) {
-            Some(counts) => self.output.text(&counts)?,
-            None => self.print_changes(changes, reporter)?,
+        let is_narrowed = !self.tables.is_empty() || !selection.filter.is_empty() || selection.limit.is_some();
+        if self.output.style.format == Format::Table
+            && !is_narrowed
+            && let Some(counts) = overview::counts(&changes)
+        {
+            self.output.text(&counts)?;
+        } else {
+            self.print_changes(changes, reporter)?;
         }
         let has_tables = has_tables == [true; 2];
         let old_verdict = verdict::with_checked_tables(old, has_tables, reporter);

@@ -2,7 +2,7 @@
 //! rules of two Nomad versions diverge on one log.
 //!
 //! `evidence.rs` compares the last states of two backups or logs. `overview.rs` prints one line for each changed object
-//! that people manage.
+//! that people manage, and `sides.rs` chooses the rows to compare.
 
 mod evidence;
 mod overview;
@@ -44,7 +44,8 @@ use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
-static APART: &[Field<FieldApart>] = &[
+/// The columns for the fields in which two sets of rules leave different values.
+static RULE_DIFFERENCES: &[Field<FieldApart>] = &[
     Field::hidden("table"),
     Field::text("Row", "row").shown(|row| format!("{} {}", row.id.table.name(), row.id).into()),
     Field::number("Since", "since").shown(|row| row.since.index.into()),
@@ -139,14 +140,14 @@ impl DiffCommand {
         let a = a?;
         let b = b?;
         reporter.detail(&format!("from the state after entry {a} to that after entry {b}"));
-        let wanted =
+        let compared_state =
             |replay: &Replay| sides::ComparedState::new(replay, &tables, &self.selection, self.output.style.format);
         replaying::run_to(&mut replay, a.min(b), &mut [], reporter)?;
-        let first = wanted(&replay)?;
+        let first = compared_state(&replay)?;
         if replay.reached.stopped_by.is_none() && a != b {
             replaying::run_to(&mut replay, a.max(b), &mut [], reporter)?;
         }
-        let second = wanted(&replay)?;
+        let second = compared_state(&replay)?;
         let (mut before, mut after) = if a <= b { (first, second) } else { (second, first) };
         let selects_other_rows = sides::align(&mut before, &mut after);
         if self.output.style.format == Format::Table {
@@ -158,8 +159,8 @@ impl DiffCommand {
             diff::changes(&before.selected, &after.selected, &bodies, &mut self.output.redactor_for(&[&replay]))?;
         let are_equal = sides::are_equal(&changes, selects_other_rows, reporter);
         self.print_changes(changes, reporter)?;
-        let judged = verdict::of_replay(replay, reporter);
-        Ok(source.exit(if are_equal { judged } else { Verdict::Findings }))
+        let evidence_verdict = verdict::of_replay(replay, reporter);
+        Ok(source.exit(if are_equal { evidence_verdict } else { Verdict::Findings }))
     }
 
     fn print_changes(&self, mut changes: Vec<StateChange>, reporter: &Reporter) -> Result<(), CommandError> {
@@ -169,14 +170,14 @@ impl DiffCommand {
             let operations: Vec<PatchOperation> = changes.into_iter().map(PatchOperation::from).collect();
             return Ok(self.output.records("op path value was table row", &operations)?);
         }
-        let all = changes.len();
+        let change_count = changes.len();
         let line = |change| match change {
             StateChange::Row(_, line) if !line.is_index_only() => Some(line),
             _ => None,
         };
         let lines: Vec<ChangeLine> = changes.into_iter().filter_map(line).collect();
         self.output.rows(changes::FIELDS).write_all(lines.iter().take(limit))?;
-        note_left_out(all - lines.len(), "change", reporter);
+        note_left_out(change_count - lines.len(), "change", reporter);
         Ok(())
     }
 
@@ -213,10 +214,11 @@ impl DiffCommand {
         let jobs = if is_json { jobs_apart(&mut replays, &self.selection)? } else { Vec::new() };
         self.print_parting(&parting, &jobs, &replays, reporter)?;
         let [replay, _] = replays;
-        let judged = verdict::of_replay(replay, reporter);
-        Ok(source.exit(if parting.first.is_some() { Verdict::Findings } else { judged }))
+        let evidence_verdict = verdict::of_replay(replay, reporter);
+        Ok(source.exit(if parting.first.is_some() { Verdict::Findings } else { evidence_verdict }))
     }
 
+    /// Prints the entry at which two sets of rules first lead to different states, and the fields that differ at the end.
     fn print_parting(
         &self,
         parting: &Parting,
@@ -231,23 +233,25 @@ impl DiffCommand {
         let filter = &self.selection.filter;
         let choice = RowChoice { rows: &self.selection, replay: &replays[0], since: None };
         let mut fields = Vec::new();
-        let mut rows = 0;
+        let mut differing_rows = 0;
         let mut left_out = 0;
         let mut unselected = 0;
         for row in parting.rows() {
             let Some((id, either)) = row.either() else { continue };
             if !filter.is_empty() && !choice.wants(id.table, &either.build(&bodies)?) {
-                unselected += usize::from(is_table && !row.fields(&bodies, &mut Redactor::showing())?.is_empty());
+                if is_table && !row.fields(&bodies, &mut Redactor::showing())?.is_empty() {
+                    unselected += 1;
+                }
                 continue;
             }
-            let mut found = row.fields(&bodies, &mut redactor)?;
-            rows += usize::from(!found.is_empty());
+            let mut row_fields = row.fields(&bodies, &mut redactor)?;
+            differing_rows += usize::from(!row_fields.is_empty());
             if is_table {
-                let all = found.len();
-                found.retain(|field| !field.line.is_index_only());
-                left_out += all - found.len();
+                let field_count = row_fields.len();
+                row_fields.retain(|field| !field.line.is_index_only());
+                left_out += field_count - row_fields.len();
             }
-            fields.append(&mut found);
+            fields.append(&mut row_fields);
         }
         fields.truncate(self.selection.max_rows());
         if self.output.style.format == Format::Json {
@@ -258,26 +262,7 @@ impl DiffCommand {
             return Ok(self.output.document(&document)?);
         }
         if is_table {
-            let scope = if self.tables.is_empty() { "" } else { " in these tables" };
-            let selected = if unselected > 0 {
-                format!("; the selection leaves out {}", counted(unselected, "row"))
-            } else {
-                String::new()
-            };
-            let heading = match &parting.first {
-                None => format!("{a} and {b} come to the same state after every entry{scope}\n"),
-                Some(at) => format!(
-                    "A is {a}, B is {b}; they first differ{scope} at entry {} ({}{}), and {} at the end{selected}\n",
-                    at.index,
-                    short(&at.entry),
-                    at.time.map(|at| format!(", {}", times::of_entry(at))).unwrap_or_default(),
-                    match rows + unselected {
-                        0 => "agree again".to_owned(),
-                        1 => "1 row differs".to_owned(),
-                        n => format!("{n} rows differ"),
-                    }
-                ),
-            };
+            let heading = self.parting_heading(parting, [&a, &b], differing_rows, unselected);
             let end = if fields.is_empty() { "" } else { "\n" };
             self.output.text(&(heading + end))?;
             note_left_out(left_out, "difference", reporter);
@@ -285,7 +270,31 @@ impl DiffCommand {
                 return Ok(());
             }
         }
-        Ok(self.output.rows(APART).write_all(&fields)?)
+        Ok(self.output.rows(RULE_DIFFERENCES).write_all(&fields)?)
+    }
+
+    /// Says where the rules `a` and `b` first differ. The two numbers count the rows that differ at the end.
+    fn parting_heading(&self, parting: &Parting, [a, b]: [&str; 2], selected: usize, unselected: usize) -> String {
+        let scope = if self.tables.is_empty() { "" } else { " in these tables" };
+        let Some(first) = &parting.first else {
+            return format!("{a} and {b} come to the same state after every entry{scope}\n");
+        };
+        let time = first.time.map(|at| format!(", {}", times::of_entry(at))).unwrap_or_default();
+        let outcome = match selected + unselected {
+            0 => "agree again".to_owned(),
+            1 => "1 row differs".to_owned(),
+            rows => format!("{rows} rows differ"),
+        };
+        let omission = if unselected > 0 {
+            format!("; the selection leaves out {}", counted(unselected, "row"))
+        } else {
+            String::new()
+        };
+        format!(
+            "A is {a}, B is {b}; they first differ{scope} at entry {} ({}{time}), and {outcome} at the end{omission}\n",
+            first.index,
+            short(&first.entry),
+        )
     }
 }
 

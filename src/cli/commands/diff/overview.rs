@@ -1,4 +1,5 @@
-//! One line for each changed object that people manage. Between two backups, most other rows are the scheduler's.
+//! Summarises the difference between two backups, with one line for each changed object that people manage. Most other
+//! rows are the scheduler's.
 
 use std::collections::BTreeMap;
 
@@ -12,14 +13,15 @@ use serde_json::Value;
 
 use crate::cli::error::CommandError;
 
-/// Fields that change along with any other.
+/// The overview leaves out the fields with these endings, because they change along with any other field.
 const BOOKKEEPING: &[&str] =
     &["Index", "SubmitTime", "ModifyTime", "UpdatedAt", "Hash", "NomadTokenID", "Stable", "ComputedClass"];
-/// A longer table hides the overview.
-const MOST_LINES: usize = 40;
+/// A table with more lines would push the overview off the screen.
+const MAX_TABLE_LINES: usize = 40;
 const FIELDS_SHOWN: usize = 3;
 const LONGEST_VALUE: usize = 40;
 
+/// Returns at most `limit` lines, and a blank line after them. `new` has the later of the two states.
 pub fn text(changes: &[StateChange], new: &Replay, limit: Option<usize>) -> Result<String, CommandError> {
     let bodies = LogBodies::of(&new.evidence);
     let mut names = Vec::new();
@@ -40,14 +42,14 @@ pub fn text(changes: &[StateChange], new: &Replay, limit: Option<usize>) -> Resu
     Ok(if text.is_empty() { text } else { text + "\n" })
 }
 
-/// How many rows of each table differ, in place of a long list of fields; `None` if the list is short.
+/// Says how many rows of each table differ, in place of a long list of fields. Returns `None` if the list is short.
 pub fn counts(changes: &[StateChange]) -> Option<String> {
     let lines = changes.iter().filter_map(|change| match change {
         StateChange::Row(_, line) if !line.is_index_only() => Some(line),
         _ => None,
     });
     let lines: Vec<_> = lines.collect();
-    if lines.len() <= MOST_LINES {
+    if lines.len() <= MAX_TABLE_LINES {
         return None;
     }
     let mut tables: BTreeMap<&str, BTreeMap<&str, usize>> = BTreeMap::new();
@@ -63,6 +65,7 @@ pub fn counts(changes: &[StateChange]) -> Option<String> {
     Some(text + &format!("\nTo see the {} changes, add --tables, --filter, --limit or --json.\n", lines.len()))
 }
 
+/// Returns the noun for a row of a table, or `None` if people do not manage its rows.
 fn noun(table: TableName) -> Option<&'static str> {
     Some(match table {
         TableName::Jobs => "job",
@@ -80,11 +83,12 @@ fn noun(table: TableName) -> Option<&'static str> {
     })
 }
 
-/// Describes the changes of one row.
+/// Describes the changes of one row. Returns `None` for a child job, and for any other row that people do not manage.
 fn sentence(lines: &[&ChangeLine], new: &Replay, names: &[(RowId, String)]) -> Option<String> {
     let first = lines.first()?;
     let id = &first.id;
     let noun = noun(first.id.table)?;
+    // A change without a field adds or removes the whole row.
     if first.field.is_empty() {
         let row: Value = serde_json::from_slice(&first.after.as_ref().or(first.before.as_ref())?.0).ok()?;
         let text = |key: &str| row.get(key)?.as_str().filter(|text| !text.is_empty() && **text != *id.key.id);
@@ -96,7 +100,9 @@ fn sentence(lines: &[&ChangeLine], new: &Replay, names: &[(RowId, String)]) -> O
         return None;
     }
     let mut fields: Vec<_> = lines.iter().take(FIELDS_SHOWN).map(|line| field_words(line)).collect();
-    fields.extend((lines.len() > FIELDS_SHOWN).then(|| format!("and {} more", lines.len() - FIELDS_SHOWN)));
+    if lines.len() > FIELDS_SHOWN {
+        fields.push(format!("and {} more", lines.len() - FIELDS_SHOWN));
+    }
     let name = names.iter().find(|(row, name)| row == id && !name.is_empty());
     let name = name.map_or_else(|| id.to_string(), |(_, name)| format!("{name} ({})", brief(&id.to_string())));
     Some(format!("{noun} {name} changed: {}", fields.join(", ")))

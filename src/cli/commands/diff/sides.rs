@@ -39,12 +39,11 @@ impl ComparedState {
     /// Adds the rows that only the other state selects, and returns true if there are any.
     fn widen(&mut self, other: &ComparedState) -> bool {
         let mut has_grown = false;
-        for (((_, own), (_, others)), mut all) in
-            self.selected.iter_mut().zip(&other.selected).zip(self.unfiltered.drain(..))
-        {
-            all.retain(|(id, _)| contains(own, id) || contains(others, id));
-            has_grown |= all.len() > own.len();
-            *own = all;
+        let selections = self.selected.iter_mut().zip(&other.selected);
+        for (((_, selected), (_, selected_by_other)), mut rows) in selections.zip(self.unfiltered.drain(..)) {
+            rows.retain(|(id, _)| contains(selected, id) || contains(selected_by_other, id));
+            has_grown |= rows.len() > selected.len();
+            *selected = rows;
         }
         has_grown
     }

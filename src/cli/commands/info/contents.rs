@@ -1,4 +1,4 @@
-//! The tables of `info --types` about a snapshot.
+//! Prints the tables of `info --types` that show what fills a snapshot.
 
 use raftscope::error::Error;
 use raftscope::query::questions::contents::{JobSize, SnapshotContents, TableSize};
@@ -39,10 +39,11 @@ pub fn print(contents: &SnapshotContents, output: &Output) -> Result<(), Error> 
     output.rows(JOBS).write_all(&contents.jobs)
 }
 
-/// Rounded as in `nomad operator snapshot inspect`.
+/// Formats a size, rounded as in `nomad operator snapshot inspect`.
 fn size(bytes: u64) -> String {
     let units = [(1_u64 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
     let Some((unit, name)) = units.into_iter().find(|(unit, _)| bytes >= *unit) else { return format!("{bytes} B") };
     let value = bytes as f64 / unit as f64;
-    format!("{value:.*} {name}", usize::from(value < 10.0))
+    let decimals = if value < 10.0 { 1 } else { 0 };
+    format!("{value:.decimals$} {name}")
 }

@@ -1,4 +1,4 @@
-//! `info` on a ledger.
+//! Describes a ledger for `info`.
 
 use raftscope::ledger::{CountGap, LedgerFile, LedgerInfo, RangeCoverage};
 use raftscope::render::Format;
@@ -55,12 +55,11 @@ fn summary(info: &LedgerInfo) -> String {
         let partly = "no entry is missing, but the entries without a state lack some counts";
         line("Gaps", if info.entries_without_state > 0 { partly } else { "none" });
     }
-    let gaps = info.gaps.iter().map(ToString::to_string);
-    for (label, ranges) in
-        [("Gaps", shortened(gaps)), ("No counts", shortened(info.count_gaps.iter().map(count_gap_words)))]
-    {
-        for (at, range) in ranges.iter().enumerate() {
-            line(if at == 0 { label } else { "" }, range);
+    let gaps = shortened(info.gaps.iter().map(ToString::to_string));
+    let count_gaps = shortened(info.count_gaps.iter().map(count_gap_words));
+    for (label, ranges) in [("Gaps", gaps), ("No counts", count_gaps)] {
+        for (position, range) in ranges.iter().enumerate() {
+            line(if position == 0 { label } else { "" }, range);
         }
     }
     for (label, rows) in [("Events", info.events), ("Specs", info.specs), ("Problems", info.problems)] {

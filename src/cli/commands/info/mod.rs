@@ -1,7 +1,7 @@
 //! The `info` command describes what a log, a backup or a ledger holds.
 //!
-//! `info/contents.rs` prints the tables that `--types` shows for a snapshot, and `info/partial.rs` describes a printed
-//! state or a debug bundle.
+//! `contents.rs` prints the tables that `--types` shows for a snapshot. `ledger.rs` describes a ledger, and `partial.rs` a
+//! printed state or a debug bundle.
 
 use std::fmt::Write as _;
 use std::ops::ControlFlow;
@@ -25,6 +25,7 @@ use crate::cli::args::invocation::Invocation;
 use crate::cli::args::paths::PathArg;
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
@@ -33,11 +34,10 @@ mod contents;
 mod ledger;
 mod partial;
 
-use crate::cli::error::CommandError;
 use partial::PartialInfo;
 
 /// The columns of the one row in CSV.
-const LOG: &str = "path store size first_index last_index entries bytes complete terms gaps damage undecodable servers \
+const LOG_COLUMNS: &str = "path store size first_index last_index entries bytes complete terms gaps damage undecodable servers \
                    writer stable";
 
 static TYPES: &[Field<TypeCount>] = &[
@@ -104,8 +104,41 @@ impl InfoCommand {
         let (evidence, carver) =
             if self.salvage { source.open_to_carve(reporter)? } else { (source.open_unaltered(reporter)?, None) };
         let Evidence { log, window, snapshots } = &evidence;
-        let mut tally = LogTally::default();
         let mut busy = BusyTally::default();
+        let tally = self.tally_log(&evidence, &mut busy, reporter)?;
+        for damage in &tally.damage {
+            reporter.warn(damage.detail.as_str());
+        }
+        let snapshots: Vec<_> = snapshots.iter().map(SnapshotCheck::of).collect();
+        for problem in snapshots.iter().filter_map(|snapshot| snapshot.problem.as_ref()) {
+            reporter.warn(problem.as_str());
+        }
+        let are_all_unusable = !snapshots.is_empty() && snapshots.iter().all(|snapshot| snapshot.problem.is_some());
+        let is_lost = log.bounds().is_none() && (carver.is_some() || are_all_unusable);
+        let mut info = EvidenceInfo::new(&**log, window, &tally, snapshots, self.types, &self.names.0);
+        if self.types {
+            info.busiest = Some(busy.busiest());
+            let newest = evidence.snapshots.iter().rfind(|snapshot| snapshot.is_usable());
+            info.contents = newest.map(SnapshotContents::of).transpose()?;
+        }
+        if let Some(carver) = &carver {
+            info.salvaged = Some(count_carved(carver, &**log, reporter)?);
+        } else if self.salvage {
+            reporter.note(NOTHING_TO_CARVE);
+        }
+        self.print(&info, PartialInfo::of(&evidence)?.as_ref())?;
+        Ok(if is_lost || tally.is_damaged() { Exit::Incomplete } else { Exit::Success })
+    }
+
+    /// Reads the whole log, and counts its entries and its damage. With `--types`, it also fills `busy`.
+    fn tally_log(
+        &self,
+        evidence: &Evidence,
+        busy: &mut BusyTally,
+        reporter: &Reporter,
+    ) -> Result<LogTally, CommandError> {
+        let Evidence { log, window, snapshots } = evidence;
+        let mut tally = LogTally::default();
         if let Some((first, last)) = log.bounds() {
             if self.types {
                 for snapshot in snapshots.iter().filter(|snapshot| snapshot.is_usable()) {
@@ -135,27 +168,8 @@ impl InfoCommand {
                 Ok(()) => reporter.note(format!("{}: the log is empty", window.path)),
             }
         }
-        tally.finish(&evidence, &self.names.0)?;
-        for damage in &tally.damage {
-            reporter.warn(damage.detail.as_str());
-        }
-        let snapshots: Vec<_> = snapshots.iter().map(SnapshotCheck::of).collect();
-        for problem in snapshots.iter().filter_map(|snapshot| snapshot.problem.as_ref()) {
-            reporter.warn(problem.as_str());
-        }
-        let all_bad = !snapshots.is_empty() && snapshots.iter().all(|snapshot| snapshot.problem.is_some());
-        let lost = log.bounds().is_none() && (carver.is_some() || all_bad);
-        let mut info = EvidenceInfo::new(&**log, window, &tally, snapshots, self.types, &self.names.0);
-        info.busiest = self.types.then(|| busy.busiest());
-        let newest = evidence.snapshots.iter().rfind(|snapshot| self.types && snapshot.is_usable());
-        info.contents = newest.map(SnapshotContents::of).transpose()?;
-        if let Some(carver) = &carver {
-            info.salvaged = Some(carved(carver, &**log, reporter)?);
-        } else if self.salvage {
-            reporter.note(NOTHING_TO_CARVE);
-        }
-        self.print(&info, PartialInfo::of(&evidence)?.as_ref())?;
-        Ok(if lost || tally.is_damaged() { Exit::Incomplete } else { Exit::Success })
+        tally.finish(evidence, &self.names.0)?;
+        Ok(tally)
     }
 
     /// With `--types`, NDJSON and CSV have a row for each type, or for each table of a snapshot without a log.
@@ -175,7 +189,7 @@ impl InfoCommand {
                 Some(snapshot) if types.is_empty() => Ok(output.rows(contents::TABLES).write_all(&snapshot.tables)?),
                 _ => Ok(output.rows(TYPES).write_all(types)?),
             },
-            (Format::Ndjson | Format::Csv, None) => Ok(output.records(LOG, [&document])?),
+            (Format::Ndjson | Format::Csv, None) => Ok(output.records(LOG_COLUMNS, [&document])?),
             (_, types) => {
                 output.exact_text(&partial.map_or_else(|| summary(info), |partial| partial.summary(info)))?;
                 if let Some(types) = types.as_ref().filter(|types| !types.is_empty()) {
@@ -186,25 +200,28 @@ impl InfoCommand {
                     output.text("\n")?;
                     output.rows(BUSIEST).write_all(info.busiest.iter().flatten())?;
                 }
-                info.contents.as_ref().map_or(Ok(()), |snapshot| Ok(contents::print(snapshot, output)?))
+                if let Some(snapshot) = &info.contents {
+                    contents::print(snapshot, output)?;
+                }
+                Ok(())
             }
         }
     }
 }
 
-fn carved(carver: &Carver, log: &dyn Log, reporter: &Reporter) -> Result<SalvageCount, CommandError> {
-    let mut found = SalvageCount { page_size: carver.page_size(), ..SalvageCount::default() };
+fn count_carved(carver: &Carver, log: &dyn Log, reporter: &Reporter) -> Result<SalvageCount, CommandError> {
+    let mut count = SalvageCount { page_size: carver.page_size(), ..SalvageCount::default() };
     carver.carve(log, Index(0)..=Index(u64::MAX), &mut |carved| {
-        found.add(&carved);
+        count.add(&carved);
         ControlFlow::Continue(())
     })?;
     if !carver.is_unchanged() {
         reporter.warn(OVERTAKEN);
     }
-    Ok(found)
+    Ok(count)
 }
 
-/// The facts about the log, a line each.
+/// Describes the log, with one line for each fact.
 fn summary(report: &EvidenceInfo<'_>) -> String {
     let mut text = String::new();
     let mut line = |label: &str, value: &str| {
@@ -212,7 +229,8 @@ fn summary(report: &EvidenceInfo<'_>) -> String {
         let _ = writeln!(text, "{label:<10} {value}");
     };
     line("Path", report.path);
-    let store = serde_json::to_value(report.store).ok().and_then(|v| v.as_str().map(str::to_owned)).unwrap_or_default();
+    let store =
+        serde_json::to_value(report.store).ok().and_then(|value| value.as_str().map(str::to_owned)).unwrap_or_default();
     line("Store", &(store + &report.size.map(|size| format!(", {size} bytes")).unwrap_or_default()));
     let entries = match (report.first_index, report.last_index) {
         (Some(first), Some(last)) => format!("{}, from index {first} to {last}", report.entries),
@@ -239,27 +257,26 @@ fn summary(report: &EvidenceInfo<'_>) -> String {
         line("Damage", &damage);
     }
     if let Some(first) = report.undecodable_first {
-        let n = report.undecodable;
+        let count = report.undecodable;
         let list = first.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-        let more = if n > first.len() as u64 { ", …" } else { "" };
-        line("Undecodable", &format!("{n} entries: {list}{more}"));
+        let more = if count > first.len() as u64 { ", …" } else { "" };
+        line("Undecodable", &format!("{count} entries: {list}{more}"));
     }
     for snapshot in &report.snapshots {
         line("Snapshot", &snapshot_words(snapshot));
     }
-    let (base, states) = reach_words(&report.window);
-    line("Base", &base);
-    line("States", &states);
-    if let Some(found) = &report.salvaged {
-        line("Carved", &carved_words(found));
+    line("Base", &base_words(&report.window));
+    line("States", &states_words(&report.window));
+    if let Some(salvaged) = &report.salvaged {
+        line("Carved", &carved_words(salvaged));
     }
     match report.servers {
-        Some(found) => {
+        Some(configuration) => {
             let source = match report.servers_snapshot {
                 Some(index) => format!("the snapshot at index {index}"),
-                None => format!("entry {}", found.index),
+                None => format!("entry {}", configuration.index),
             };
-            for Server { suffrage, address, id } in &found.servers {
+            for Server { suffrage, address, id } in &configuration.servers {
                 line("Server", &format!("{suffrage} {address} ({id}, by {source})"));
             }
         }
@@ -282,13 +299,13 @@ fn summary(report: &EvidenceInfo<'_>) -> String {
     text
 }
 
-fn carved_words(found: &SalvageCount) -> String {
-    let (Some(first), Some(last)) = (found.first_index, found.last_index) else {
+fn carved_words(salvaged: &SalvageCount) -> String {
+    let (Some(first), Some(last)) = (salvaged.first_index, salvaged.last_index) else {
         return "nothing that the log does not hold".to_owned();
     };
     format!(
         "{} entries between index {first} and {last}: {} not in the log, {} of another term than the log's, {} of other content",
-        found.entries, found.not_in_log, found.superseded, found.other_content
+        salvaged.entries, salvaged.not_in_log, salvaged.superseded, salvaged.other_content
     )
 }
 
@@ -301,21 +318,22 @@ fn omission(count: usize) -> String {
     format!("({count} more; all are in --json)")
 }
 
-/// The terms; of many the first and the last.
+/// Describes each term, or only the first and the last if there are many.
 fn terms(report: &EvidenceInfo<'_>) -> Vec<String> {
-    const SHOWN: usize = 12;
-    let one = |term: &DatedTerm| {
+    const MAX_TERMS_SHOWN: usize = 12;
+    let term_words = |term: &DatedTerm| {
         let since = term.time.map(|at| format!(" since {}", times::of_entry(at))).unwrap_or_default();
         format!("{}{since}, entries {} to {}", term.span.term, term.span.first_index, term.span.last_index)
     };
     match &report.terms[..] {
-        [first, .., last] if report.terms.len() > SHOWN => {
-            vec![one(first), omission(report.terms.len() - 2), one(last)]
+        [first, .., last] if report.terms.len() > MAX_TERMS_SHOWN => {
+            vec![term_words(first), omission(report.terms.len() - 2), term_words(last)]
         }
-        all => all.iter().map(one).collect(),
+        all => all.iter().map(term_words).collect(),
     }
 }
 
+/// Says which releases of Nomad can have written the log.
 fn writer(report: &EvidenceInfo<'_>) -> String {
     let Some(writer) = &report.writer else { return "unknown: no entry tells".to_owned() };
     let range = match (writer.release.at_least, writer.release.before) {
@@ -326,8 +344,10 @@ fn writer(report: &EvidenceInfo<'_>) -> String {
     };
     // After an upgrade, the range holds only for the leader that wrote the entry.
     let has_upgrade = report.chosen.is_some_and(|chosen| chosen.stretches.len() > 1);
-    let own = report.terms.iter().rfind(|term| term.span.first_index <= writer.index).filter(|_| has_upgrade);
-    let scope = own.map(|term| format!(", in term {}", term.span.term)).unwrap_or_default();
+    let scope = match report.terms.iter().rfind(|term| term.span.first_index <= writer.index) {
+        Some(term) if has_upgrade => format!(", in term {}", term.span.term),
+        _ => String::new(),
+    };
     format!("Nomad {range}{scope} (by the keys of entry {})", writer.index)
 }
 
@@ -340,17 +360,20 @@ fn snapshot_words(row: &SnapshotCheck) -> String {
     format!("index {} (term {}), {} bytes, {checksum}: {}", row.index, row.term, row.size, row.path)
 }
 
-/// What can be answered, in words: where a replay starts, and which states there are.
-fn reach_words(reach: &ReplayReach) -> (String, String) {
-    let base = match &reach.base {
+/// Says where a replay starts.
+fn base_words(reach: &ReplayReach) -> String {
+    match &reach.base {
         Some(base) if base.kind == "empty" => "before the first entry".to_owned(),
         Some(base) => format!("the snapshot at index {}", base.index),
         None => "none: the log begins above index 1, and no snapshot that can be used leads to it".to_owned(),
-    };
+    }
+}
+
+/// Says after which entries the state is known.
+fn states_words(reach: &ReplayReach) -> String {
     let run = |run: &IndexRun| {
         if run.first == run.last { run.first.to_string() } else { format!("{} to {}", run.first, run.last) }
     };
     let states = shortened(reach.states.iter().map(run));
-    let states = if states.is_empty() { "none".to_owned() } else { format!("after index {}", states.join(", ")) };
-    (base, states)
+    if states.is_empty() { "none".to_owned() } else { format!("after index {}", states.join(", ")) }
 }

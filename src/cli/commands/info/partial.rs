@@ -26,15 +26,15 @@ impl PartialInfo {
     /// Returns `None` for a log or a backup.
     pub fn of(evidence: &Evidence) -> Result<Option<Self>, CommandError> {
         let Some(coverage) = replay::snapshots::restored_coverage(evidence)? else { return Ok(None) };
-        let (whole, others): (Vec<_>, Vec<_>) = TableName::ALL
+        let (whole, incomplete): (Vec<_>, Vec<_>) = TableName::ALL
             .iter()
             .filter(|table| table.is_in_snapshots())
-            .partition(|one| coverage.of(**one).is_whole());
+            .partition(|table| coverage.of(**table).is_whole());
         Ok(Some(PartialInfo {
             source: coverage.source,
-            tables: others.iter().map(|table| coverage.row(*table)).collect(),
+            tables: incomplete.iter().map(|table| coverage.row(*table)).collect(),
             whole: whole.into_iter().map(TableName::name).collect(),
-            lack: tables_in_words(&coverage, &others),
+            lack: tables_in_words(&coverage, &incomplete),
         }))
     }
 
@@ -45,7 +45,9 @@ impl PartialInfo {
             lines.push(("Version", format!("Nomad {}", chosen.versions())));
         }
         lines.push(("Whole", if self.whole.is_empty() { "no table".to_owned() } else { self.whole.join(", ") }));
-        lines.extend(self.lack.clone().map(|lack| ("Limits", lack)));
+        if let Some(lack) = &self.lack {
+            lines.push(("Limits", lack.clone()));
+        }
         lines.iter().map(|(label, value)| format!("{label:<10} {}\n", visible(value))).collect()
     }
 }

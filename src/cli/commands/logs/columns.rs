@@ -25,6 +25,7 @@ const SALVAGED: Field<LogRow> = Field::text("Salvaged", "Salvaged").shown(origin
 /// A field with an empty heading would be left out of the table.
 const BLANK_HEADING: &str = " ";
 
+/// The columns of `logs --salvage`.
 pub(super) const WITH_CARVED: &[Field<LogRow>] = &[
     TIME,
     Field::hidden("LogType"),
@@ -41,11 +42,12 @@ pub(super) const WITH_CARVED: &[Field<LogRow>] = &[
     CARRIES,
     SALVAGED,
 ];
+/// The usual columns, which lack only the origin of a carved entry.
 pub(super) const ENTRIES: &[Field<LogRow>] = WITH_CARVED.split_at(WITH_CARVED.len() - 1).0;
 pub(super) const ONE_PARENT: &[Field<LogRow>] = &with_counts(Field::hidden(""));
 pub(super) const SEVERAL_PARENTS: &[Field<LogRow>] = &with_counts(PARENT);
 
-/// Only a table has these fields.
+/// Returns the columns with the counts of a parent, which only a table has.
 const fn with_counts(parent: Field<LogRow>) -> [Field<LogRow>; 14] {
     [
         TIME.spare(),
@@ -81,18 +83,18 @@ fn parent(row: &LogRow) -> Cell {
 }
 
 fn count(row: &LogRow, counter: fn(Children) -> i64) -> Cell {
-    count_cell(row.counts.own.as_ref().and_then(|change| change.children).map(counter))
+    count_cell(row.counts.of_parent.as_ref().and_then(|change| change.children).map(counter))
 }
 
 fn mark(row: &LogRow) -> Cell {
-    let is_marked = row.counts.own.iter().chain(&row.counts.others).any(|change| change.is_first_negative);
+    let is_marked = row.counts.of_parent.iter().chain(&row.counts.others).any(|change| change.is_first_negative);
     if is_marked { Cell::toned(MARK, Tone::Bad) } else { Cell::default() }
 }
 
 /// Explains the mark, and gives the counts of the other parents that the entry changed.
 fn remarks(row: &LogRow) -> Cell {
     let mut parts = Vec::new();
-    if row.counts.own.as_ref().is_some_and(|change| change.is_first_negative) {
+    if row.counts.of_parent.as_ref().is_some_and(|change| change.is_first_negative) {
         parts.push("first negative".to_owned());
     }
     for change in &row.counts.others {

@@ -28,7 +28,7 @@ use crate::cli::output::terminal::Reporter;
 pub(super) const MARK: &str = "✗";
 
 /// The notes name at most this many parents.
-const LISTED: usize = 5;
+const MAX_NOTES: usize = 5;
 
 /// The counts of one parent after an entry that changed them.
 #[derive(Clone, Debug)]
@@ -44,11 +44,13 @@ pub(super) struct ListedCounts {
 pub(super) struct RowCounts {
     /// The parent that the columns of counts are about.
     pub parent: Option<JobKey>,
-    pub own: Option<ListedCounts>,
+    /// The new counts of `parent`, if the entry changed them.
+    pub of_parent: Option<ListedCounts>,
     /// One entry can change the counts of several parents.
     pub others: Vec<ListedCounts>,
 }
 
+/// Tracks the counts of the selected parents, and the first negative count of each.
 pub(super) struct ParentCounts<'f> {
     filter: &'f Filter,
     /// This is set if the table is about one parent, and so has no column that names it.
@@ -62,6 +64,7 @@ pub(super) struct ParentCounts<'f> {
     last_searched: Index,
     /// The reconstructed entry that first took a count of each parent below zero.
     reconstructed_firsts: BTreeMap<JobKey, Index>,
+    /// The first index that the table can list.
     first_listed: Index,
     /// True if the replay has applied every entry since the first one.
     is_whole: bool,
@@ -109,7 +112,7 @@ impl<'f> ParentCounts<'f> {
         }
     }
 
-    /// The replay must be at its base.
+    /// Begins to follow a replay, which must be at its base.
     pub fn start(&mut self, replay: &Replay, first_listed: Index) {
         self.first_listed = first_listed;
         self.is_whole = replay.base.index() == Index(0);
@@ -134,6 +137,7 @@ impl<'f> ParentCounts<'f> {
         self.read_ranges_up_to(Index(u64::MAX));
     }
 
+    /// Searches the reconstructed ranges up to `last` that have not been searched yet.
     fn read_ranges_up_to(&mut self, last: Index) {
         let earlier = std::mem::replace(&mut self.last_searched, last);
         for range in self.reconstruction.clone().between(earlier, last) {
@@ -141,9 +145,10 @@ impl<'f> ParentCounts<'f> {
         }
     }
 
-    /// Finds the first negative counts among entries without a state. An entry is marked only if the counts have been known since
-    /// they were last right.
+    /// Finds the first negative counts among entries without a state. An entry is marked only if the counts have been
+    /// known since they were last right.
     fn read_range(&mut self, range: &CountedRange) {
+        // These parents have had known counts ever since their pending and running counts were surely not too low.
         let mut followed = BTreeSet::new();
         for (&index, entry) in &range.entries {
             for (parent, step) in entry.parents.iter().filter(|(parent, _)| selects_parent(self.filter, parent)) {
@@ -166,6 +171,7 @@ impl<'f> ParentCounts<'f> {
         }
     }
 
+    /// Reads the counts in a snapshot, after the reconstructed ranges before it.
     fn read_state(&mut self, state: &State, index: Index) {
         self.read_ranges_up_to(index);
         let mut counts = Vec::new();
@@ -193,7 +199,11 @@ impl<'f> ParentCounts<'f> {
     pub fn after_restore(&self, index: Index) -> Vec<RowCounts> {
         let mut rows = Vec::new();
         for counts in self.in_snapshots.get(&index).into_iter().flatten() {
-            rows.push(RowCounts { parent: Some(counts.parent.clone()), own: Some(counts.clone()), others: Vec::new() });
+            rows.push(RowCounts {
+                parent: Some(counts.parent.clone()),
+                of_parent: Some(counts.clone()),
+                others: Vec::new(),
+            });
         }
         if rows.is_empty() {
             rows.push(RowCounts { parent: self.only_parent.clone(), ..RowCounts::default() });
@@ -206,7 +216,7 @@ impl<'f> ParentCounts<'f> {
         Some(self.led_by(Some(self.resets.first()?.clone())))
     }
 
-    /// Returns true if no negative count of this parent was known.
+    /// Records a negative count, and returns true if it is the first that is known for this parent.
     fn add_negative(&mut self, parent: &JobKey, index: Index) -> bool {
         let is_first = !self.negative_since.contains_key(parent);
         if is_first {
@@ -215,6 +225,7 @@ impl<'f> ParentCounts<'f> {
         is_first
     }
 
+    /// Records a count that was already negative at `index`, so that the entry that caused it is unknown.
     fn add_inherited_negative(&mut self, parent: &JobKey, index: Index) {
         if self.add_negative(parent, index) {
             let name = job_name(parent);
@@ -289,10 +300,11 @@ impl<'f> ParentCounts<'f> {
         self.led_by(parent)
     }
 
+    /// Returns the changes of the current entry, with those of `parent` in the columns of counts.
     fn led_by(&self, parent: Option<JobKey>) -> RowCounts {
-        let (mut own, others): (Vec<_>, Vec<_>) =
+        let (mut of_parent, others): (Vec<_>, Vec<_>) =
             self.changes.iter().cloned().partition(|change| Some(&change.parent) == parent.as_ref());
-        RowCounts { parent, own: own.pop(), others }
+        RowCounts { parent, of_parent: of_parent.pop(), others }
     }
 
     /// Prepares the notes about an entry, once it is known whether the table has its row.
@@ -319,11 +331,11 @@ impl<'f> ParentCounts<'f> {
     /// Prints the notes that were added since the last call.
     pub fn report(&mut self, reporter: &Reporter) {
         let notes = take(&mut self.notes);
-        for note in notes.iter().take(LISTED) {
+        for note in notes.iter().take(MAX_NOTES) {
             reporter.note(note);
         }
-        if notes.len() > LISTED {
-            let more = counted(notes.len() - LISTED, "more parent");
+        if notes.len() > MAX_NOTES {
+            let more = counted(notes.len() - MAX_NOTES, "more parent");
             reporter.note(format!("{more} had a negative count; see `raftscope audit --all`"));
         }
     }

@@ -1,4 +1,4 @@
-//! Finds out whether the export of a parent lacks entries that change its counts.
+//! Finds out whether the export of a parent, which is the JSON of `logs JOB`, lacks entries that change its counts.
 //!
 //! `audit --ignore-gaps` assumes that the missing entries changed nothing. Only `logs` has the whole log, and can say
 //! that this is false.
@@ -36,9 +36,9 @@ impl ExportCheck {
     pub fn new(parent: JobKey, replay: &Replay, from: Index) -> Self {
         let first = replay.evidence.log.bounds().map_or(from, |(first, _)| first.max(from));
         let state = replay.state();
-        let mut family = state.job(&parent).into_iter().chain(state.children(&parent));
-        let omission = family.any(|job| job.indexes.create < first).then_some(Omission::OlderThan(first));
-        drop(family);
+        let is_older =
+            state.job(&parent).into_iter().chain(state.children(&parent)).any(|job| job.indexes.create < first);
+        let omission = is_older.then_some(Omission::OlderThan(first));
         ExportCheck { parent, omission }
     }
 
@@ -69,7 +69,7 @@ impl ExportCheck {
         }
     }
 
-    /// Only the children in another namespace can leave a count wrong after a reconcile.
+    /// Checks the counts after a reconcile. Only the children in another namespace can leave them wrong.
     fn reconciled(&mut self, index: Index, after: &Balance) {
         if !after.error.can_be_zero() {
             self.add(Omission::Namesake(index));

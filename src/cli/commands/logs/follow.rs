@@ -1,4 +1,4 @@
-//! `logs --follow`: each entry as the server appends it.
+//! Implements `logs --follow`, which prints each entry as the server appends it.
 
 use std::path::Path;
 
@@ -32,7 +32,8 @@ pub(super) fn print(mut command: LogsCommand, path: &Path, reporter: &Reporter) 
         follow_entries(&mut following, &mut pass)?;
     }
     let is_done = pass.is_done();
-    pass.end().map(|exit| if is_done { exit } else { following.exit() })
+    let exit = pass.end()?;
+    Ok(if is_done { exit } else { following.exit() })
 }
 
 fn follow_entries(following: &mut Following, pass: &mut Pass<'_>) -> Result<(), CommandError> {
@@ -57,7 +58,8 @@ fn follow_entries(following: &mut Following, pass: &mut Pass<'_>) -> Result<(), 
     Ok(())
 }
 
-/// A replay that starts over delivers old entries again. Only those that a new leader replaced are printed again.
+/// Follows the log along a replay. A replay that starts over delivers old entries again, but only those that a new leader
+/// has replaced are printed again.
 fn follow_replay(following: &mut Following, pass: &mut Pass<'_>) -> Result<(), CommandError> {
     let mut next = Index(0);
     while let Some(mut replay) = following.start()? {
@@ -87,7 +89,10 @@ fn follow_replay(following: &mut Following, pass: &mut Pass<'_>) -> Result<(), C
 
 fn check_start(pass: &Pass<'_>, evidence: &Evidence, from: Index) -> Result<(), CommandError> {
     pass.command.selection.filter.check(evidence)?;
-    if let Some(first) = evidence.window.first_index.filter(|first| Index(0) < from && from < *first) {
+    if let Some(first) = evidence.window.first_index
+        && Index(0) < from
+        && from < first
+    {
         pass.reporter.warn(format!("the log begins at entry {first}, after {from}"));
     }
     Ok(())

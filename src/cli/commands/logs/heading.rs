@@ -17,7 +17,9 @@ pub(super) struct WaitingRows {
 
 impl WaitingRows {
     pub fn push(&mut self, row: LogRow) {
-        if let Some(counts) = row.counts.own.iter().chain(&row.counts.others).find(|counts| counts.is_first_negative) {
+        if let Some(counts) =
+            row.counts.of_parent.iter().chain(&row.counts.others).find(|counts| counts.is_first_negative)
+        {
             let name = job_name(&counts.parent);
             self.heading = Some(format!("A count of {name} goes negative at entry {}, marked {MARK}.\n\n", row.index));
         }

@@ -22,7 +22,7 @@ use raftscope::types::{Index, JobKey};
 
 use self::status::KnownChanges;
 use crate::cli::args::ask::{AskedName, NamespaceFlag};
-use crate::cli::args::invocation::Invocation;
+use crate::cli::args::invocation::{Invocation, OptionId};
 use crate::cli::args::job_operand::JobOperands;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
@@ -30,6 +30,7 @@ use crate::cli::args::source::backup::BackupFlag;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::json_log::ExcerptFlag;
 use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest};
+use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::{self, Reporter};
@@ -45,9 +46,7 @@ mod salvage;
 mod status;
 mod unattributed;
 
-use crate::cli::args::invocation::OptionId;
-use crate::cli::error::CommandError;
-use counts::ParentCounts;
+use counts::{ParentCounts, RowCounts};
 use export::{ExportCheck, Omission};
 use heading::WaitingRows;
 use replayed::ListedLog;
@@ -160,12 +159,17 @@ impl LogsCommand {
         let Some((from, to)) = self.selection.range.resolve(log, first, last, reporter)? else {
             return Ok(out.finish().map(|()| Exit::Success)?);
         };
-        let missing = self.selection.range.until.map(|until| until.missing_after(&evidence, to)).transpose()?.flatten();
+        let gap_at_end = match self.selection.range.until {
+            Some(until) => until.missing_after(&evidence, to)?,
+            None => None,
+        };
         let (from, to) = self.selection.filter.index_bounds(from, to);
         let mut pass = Pass::new(&self, last, out, reporter);
         listed.list(&mut pass, from, to)?;
-        pass.look_behind(log, to)?;
-        if let Some(gap) = missing.filter(|_| !pass.is_done()) {
+        pass.check_end_of_log(log, to)?;
+        if let Some(gap) = gap_at_end
+            && !pass.is_done()
+        {
             pass.damage(&gap);
         }
         pass.end()
@@ -180,7 +184,10 @@ impl LogsCommand {
         let flags = ReplayFlags { salvage: self.salvage, allow_incomplete: true, ..self.replay_flags() };
         let source = EvidenceSource::at(source.invocation(), &flags, source.path(), reporter)?;
         let replay = source.start_replay(&Selection::default(), ReplayRequest::WHOLE_LOG, &reporter.muted())?;
-        replay.map_or(Ok(()), |mut replay| self.selection.look_up_name(&mut replay))
+        match replay {
+            Some(mut replay) => self.selection.look_up_name(&mut replay),
+            None => Ok(()),
+        }
     }
 
     fn open(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Evidence, CommandError> {
@@ -231,12 +238,18 @@ impl LogsCommand {
     }
 }
 
-/// The index of the restore that left this gap. The listing can end inside the skipped indexes.
+/// Returns the index of the restore that left this gap, if one did. The listing can end inside the skipped indexes.
 fn restore_at(evidence: &Evidence, gap: &Damage) -> Option<Index> {
-    let (next, _) = evidence::at_or_after(&*evidence.log, gap.last.filter(|_| gap.offset.is_none())?)?;
-    evidence.is_restore(&Damage { last: Some(next.prev()), ..gap.clone() }).then(|| next.prev())
+    // Damage with an offset is a part of a file that cannot be read, and not a skipped index.
+    if gap.offset.is_some() {
+        return None;
+    }
+    let (next, _) = evidence::at_or_after(&*evidence.log, gap.last?)?;
+    let whole_gap = Damage { last: Some(next.prev()), ..gap.clone() };
+    evidence.is_restore(&whole_gap).then(|| next.prev())
 }
 
+/// One pass over the log, which filters the entries, prints their rows and remembers what to warn of.
 struct Pass<'p> {
     command: &'p LogsCommand,
     reporter: &'p Reporter,
@@ -244,7 +257,7 @@ struct Pass<'p> {
     last: Index,
     decoder: RowDecoder,
     out: RowWriter<'p, LogRow>,
-    /// Rows wait here while the rules of the replay are on trial.
+    /// Rows wait here until the inference has confirmed the version that the replay has tried.
     held: Option<Vec<LogRow>>,
     /// This is set while a table with counts waits for its heading.
     waiting: Option<WaitingRows>,
@@ -258,11 +271,11 @@ struct Pass<'p> {
     terminal_width: Option<usize>,
     /// Entries that were left out but might have matched, had they been readable to the end.
     unsure: Vec<Index>,
-    /// `None` if the jobs that an entry names are enough.
+    /// Finds the jobs of each entry. This is `None` if the jobs that an entry names are enough.
     attribution: Option<Attribution>,
     reconstruction: Arc<Reconstruction>,
     unattributed: Unattributed,
-    damaged: bool,
+    is_damaged: bool,
     has_enterprise: bool,
     failed: Option<CommandError>,
 }
@@ -291,7 +304,7 @@ impl<'p> Pass<'p> {
             attribution: None,
             reconstruction: Arc::default(),
             unattributed: Unattributed::default(),
-            damaged: false,
+            is_damaged: false,
             has_enterprise: false,
             failed: None,
         }
@@ -333,6 +346,7 @@ impl<'p> Pass<'p> {
         self.failed.is_some() || self.command.selection.limit.is_some_and(|limit| self.printed >= limit)
     }
 
+    /// Lists the entries from `from` to `to` without replaying them.
     fn scan(&mut self, evidence: &Evidence, from: Index, to: Index) -> Result<(), CommandError> {
         self.decoder.learn_before(&*evidence.log, from);
         if from > to || self.is_done() {
@@ -371,6 +385,7 @@ impl<'p> Pass<'p> {
         }
     }
 
+    /// Prints a row, or holds it back while the version is on trial.
     fn write(&mut self, row: LogRow) {
         self.first_printed.get_or_insert(row.index);
         if let Some(held) = &mut self.held {
@@ -381,9 +396,13 @@ impl<'p> Pass<'p> {
     }
 
     fn print_held_rows(&mut self) -> Result<(), CommandError> {
-        self.held.take().into_iter().flatten().try_for_each(|row| self.print(row))
+        for row in self.held.take().unwrap_or_default() {
+            self.print(row)?;
+        }
+        Ok(())
     }
 
+    /// Prints a row, or lets it wait for the heading of the table.
     fn print(&mut self, row: LogRow) -> Result<(), CommandError> {
         let Some(waiting) = &mut self.waiting else { return Ok(self.out.row(&row)?) };
         waiting.push(row);
@@ -444,14 +463,18 @@ impl<'p> Pass<'p> {
                 return;
             }
         }
-        let counts = self.counts.as_ref().zip(facts.as_mut()).map(|(counts, facts)| counts.for_row(&mut facts.jobs));
+        let counts = match (&self.counts, &mut facts) {
+            (Some(counts), Some(facts)) => counts.for_row(&mut facts.jobs),
+            _ => RowCounts::default(),
+        };
         let mut row = self.decoder.row(record, types, facts, changes, salvaged);
-        row.counts = counts.unwrap_or_default();
+        row.counts = counts;
         if self.terminal_width.is_some() {
             row.omit_parent();
         }
-        self.damaged |= row.error.is_some();
-        if row.is_enterprise && !std::mem::replace(&mut self.has_enterprise, true) {
+        self.is_damaged |= row.error.is_some();
+        if row.is_enterprise && !self.has_enterprise {
+            self.has_enterprise = true;
             self.reporter
                 .note(format!("entry {} is from Nomad Enterprise, whose types have only numbers", record.index));
         }
@@ -507,10 +530,13 @@ impl<'p> Pass<'p> {
         Some(facts)
     }
 
-    /// Warns of entries that are lost after the last one, where the listing was to come to it.
-    fn look_behind(&mut self, log: &dyn Log, to: Index) -> Result<(), CommandError> {
-        let last = log.bounds().filter(|(_, last)| *last == to && self.command.selection.range.is_open(*last));
-        if let Some((first, _)) = last.filter(|_| !self.is_done()) {
+    /// Warns of damage after the log's last entry, if the listing was meant to go that far.
+    fn check_end_of_log(&mut self, log: &dyn Log, to: Index) -> Result<(), CommandError> {
+        if let Some((first, last)) = log.bounds()
+            && last == to
+            && self.command.selection.range.is_open(last)
+            && !self.is_done()
+        {
             for damage in &evidence::damage_outside(log, first)? {
                 self.damage(damage);
             }
@@ -519,14 +545,14 @@ impl<'p> Pass<'p> {
     }
 
     fn damage(&mut self, damage: &Damage) {
-        self.damaged = true;
+        self.is_damaged = true;
         self.reporter.warn(damage.detail.as_str());
         if let Some(export) = &mut self.export {
             export.add(Omission::Damage);
         }
     }
 
-    /// Writes what is due, warns of what was left out, and decides the exit code.
+    /// Prints the remaining rows, warns of the entries that were left out, and returns the exit code.
     fn end(mut self) -> Result<Exit, CommandError> {
         if let Some(error) = self.failed.take() {
             return Err(error);
@@ -546,6 +572,6 @@ impl<'p> Pass<'p> {
                 if self.unsure.len() > 1 { " and others" } else { "" },
             ));
         }
-        Ok(if self.damaged || !self.unsure.is_empty() { Exit::Incomplete } else { Exit::Success })
+        Ok(if self.is_damaged || !self.unsure.is_empty() { Exit::Incomplete } else { Exit::Success })
     }
 }

@@ -1,4 +1,7 @@
 //! Lists entries along a replay, which shows the jobs that each entry belongs to.
+//!
+//! A *trial* replays the first entries as the likeliest version of Nomad while the version is still being inferred. Its
+//! rows are held back, and the listing starts over if the inference chooses other rules.
 
 use std::sync::Arc;
 
@@ -34,7 +37,7 @@ pub(super) struct ListedLog {
 }
 
 impl ListedLog {
-    /// Also looks up JOB, unless that was done before.
+    /// Starts a replay if the command needs one, and looks up JOB unless that was done before.
     pub fn new(command: &LogsCommand, evidence: Evidence, reporter: &Reporter) -> Result<Self, CommandError> {
         let selection = &command.selection;
         let has_entries = evidence.log.bounds().is_some();
@@ -138,7 +141,8 @@ pub(super) struct Listing<'l, 'p> {
 }
 
 impl<'l, 'p> Listing<'l, 'p> {
-    /// The replay must be at its base. Without a `roster`, a table with counts reads the log for its jobs.
+    /// Begins a listing along a replay that is at its base. Without a `roster`, a table with counts reads the log for
+    /// its jobs.
     pub fn new(
         pass: &'l mut Pass<'p>,
         replay: &Replay,
@@ -167,7 +171,9 @@ impl<'l, 'p> Listing<'l, 'p> {
             if let Some(attribution) = &mut self.pass.attribution {
                 attribution.continue_without_state(replay)?;
             }
-            if let (Some(counts), Some(_)) = (&mut self.pass.counts, &replay.reached.stopped_by) {
+            if replay.reached.stopped_by.is_some()
+                && let Some(counts) = &mut self.pass.counts
+            {
                 counts.continue_without_state();
             }
         }

@@ -1,4 +1,4 @@
-//! One entry as a row of `logs`.
+//! Decodes one entry into a row of `logs`.
 
 use jiff::Timestamp;
 use raftscope::audit::words::job_name;
@@ -18,6 +18,9 @@ use serde::Serialize;
 use super::counts::RowCounts;
 use super::status::KnownChanges;
 
+/// The high bit of a command's first byte tells a server to ignore a type that it does not know.
+const IGNORE_UNKNOWN_TYPE_FLAG: u8 = 0x80;
+
 #[derive(Debug)]
 pub(super) struct LogRow {
     pub log_type: LogType,
@@ -28,14 +31,16 @@ pub(super) struct LogRow {
     pub is_enterprise: bool,
     ignore_unknown_type: bool,
     appended_at: Option<Timestamp>,
-    /// As JSON; empty for an entry without a body.
+    /// The body as JSON. It is empty for an entry without a body, and in a table.
     body: Vec<u8>,
     pub error: Option<String>,
     pub size: usize,
-    /// Its time, the first job, its status and what else the entry names; only for tables.
+    /// Only a table has the time, the job, the status and the IDs.
     pub time: Option<Timestamp>,
+    /// The first job that the entry names.
     pub job: String,
     pub status: String,
+    /// The IDs of the other objects that the entry names.
     pub carries: String,
     pub salvaged: Option<SalvageMark>,
     pub counts: RowCounts,
@@ -58,9 +63,9 @@ impl LogRow {
     /// Shortens the name of a child to the part that follows the name of the row's parent.
     pub fn omit_parent(&mut self) {
         if let Some(parent) = &self.counts.parent
-            && let Some(own) = self.job.strip_prefix(&format!("{}/", job_name(parent)))
+            && let Some(suffix) = self.job.strip_prefix(&format!("{}/", job_name(parent)))
         {
-            self.job = own.to_owned();
+            self.job = suffix.to_owned();
         }
     }
 }
@@ -99,7 +104,7 @@ impl SalvageMark {
 #[derive(Debug)]
 pub(super) struct RowDecoder {
     redactor: Redactor,
-    /// The rows go into a table.
+    /// True if the rows go into a table, which shows no bodies.
     for_table: bool,
     /// The redactor knows the variables of the entries up to this one.
     learned_to: Index,
@@ -127,8 +132,7 @@ impl RowDecoder {
         }
     }
 
-    /// The row of one entry; `facts` are its facts, where they are known already, and `salvaged` its
-    /// origin where it is no entry of the log.
+    /// Returns the row of one entry. The caller gives `facts` if it has them already, and `salvaged` for a carved entry.
     pub fn row(
         &mut self,
         record: &Record<'_>,
@@ -137,7 +141,7 @@ impl RowDecoder {
         changes: Option<KnownChanges<'_>>,
         salvaged: Option<SalvageMark>,
     ) -> LogRow {
-        let command = record.data.first().filter(|_| record.kind == LogType::Command);
+        let type_byte = if record.kind == LogType::Command { record.data.first() } else { None };
         let mut body = Vec::new();
         let printable = if self.for_table {
             check_body(record.kind, record.data)
@@ -147,13 +151,13 @@ impl RowDecoder {
         };
         let error = match printable {
             Ok(()) => None,
-            Err(_) if record.kind == LogType::Command && command.is_none() => {
+            Err(_) if record.kind == LogType::Command && type_byte.is_none() => {
                 Some("the command has no byte".to_owned())
             }
-            Err(_) if self.for_table && command.is_some() && record.data.len() == 1 => {
+            Err(_) if self.for_table && type_byte.is_some() && record.data.len() == 1 => {
                 Some("the entry has no Body".to_owned())
             }
-            Err(e) => Some(format!("the body cannot be decoded: {e}")),
+            Err(error) => Some(format!("the body cannot be decoded: {error}")),
         };
         let facts = self.for_table.then(|| facts.unwrap_or_else(|| carried::facts(record).0));
         let jobs = facts.as_ref().map(|facts| facts.jobs.as_slice()).unwrap_or_default();
@@ -164,15 +168,15 @@ impl RowDecoder {
             log_type: record.kind,
             term: record.term,
             index: record.index,
-            command_type: command.map(|byte| types.name(byte & 0x7f).into_owned()),
+            command_type: type_byte.map(|byte| types.name(byte & !IGNORE_UNKNOWN_TYPE_FLAG).into_owned()),
             is_enterprise: is_enterprise_entry(record, types),
-            ignore_unknown_type: command.is_some_and(|byte| byte & 0x80 != 0),
+            ignore_unknown_type: type_byte.is_some_and(|byte| byte & IGNORE_UNKNOWN_TYPE_FLAG != 0),
             appended_at: record.appended_at,
             time: if self.for_table { EntryTime::of_record(record).map(|at| at.time) } else { None },
             body,
             error,
             size: record.data.len(),
-            job: named(jobs),
+            job: job_label(jobs),
             status: status.as_deref().into_iter().chain(refusal).collect::<Vec<_>>().join(" "),
             carries: facts.as_ref().map(carried_ids).unwrap_or_default(),
             salvaged,
@@ -203,7 +207,7 @@ impl JsonRow for LogRow {
             row.text("Error", error);
         }
         if let Some(salvaged) = &self.salvaged {
-            // Numbers and a name: this cannot fail.
+            // The mark has only numbers and a name, so it always serialises.
             let _ = serde_json::to_writer(row.key("Salvaged"), salvaged);
         }
         row.close();
@@ -216,8 +220,8 @@ fn status_of_first<'j>(jobs: &'j [JobFact<'_>]) -> Option<&'j str> {
     jobs.iter().filter(|job| job.job == first.job).find_map(|job| job.status.as_deref())
 }
 
-/// The first job of an entry, with its namespace unless that is `default`, and how many others it names.
-fn named(jobs: &[JobFact<'_>]) -> String {
+/// Names the first job of an entry, with its namespace unless that is `default`, and counts the other jobs.
+fn job_label(jobs: &[JobFact<'_>]) -> String {
     let mut names: Vec<String> = Vec::new();
     for job in jobs {
         let unknown_child = job.parent.as_ref().map(|parent| format!("{parent}/(unknown child)"));
@@ -240,7 +244,7 @@ fn named(jobs: &[JobFact<'_>]) -> String {
     }
 }
 
-/// `eval 1a2b3c4d, alloc 5e6f7081 +2`: what else an entry names, IDs as short as Nomad shows them.
+/// Lists the objects other than jobs that an entry names, as in `eval 1a2b3c4d, alloc 5e6f7081 +2`.
 fn carried_ids(facts: &Facts<'_>) -> String {
     let kinds =
         [("eval", &facts.evals), ("alloc", &facts.allocs), ("deployment", &facts.deployments), ("node", &facts.nodes)];

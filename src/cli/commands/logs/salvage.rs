@@ -1,4 +1,4 @@
-//! `logs --salvage`: the entries of the log, and behind them those that are carved from its files, marked as such.
+//! Implements `logs --salvage`, which prints the entries of the log and then those that can be carved from its files.
 
 use std::ops::ControlFlow;
 
@@ -27,12 +27,12 @@ pub(super) fn print(command: &LogsCommand, source: &EvidenceSource, reporter: &R
     if let Some((from, to)) = live {
         let (from, to) = filter.index_bounds(from, to);
         listed.list(&mut pass, from, to)?;
-        pass.look_behind(log, to)?;
+        pass.check_end_of_log(log, to)?;
     }
     match (&carver, carved) {
         (Some(carver), Some((from, to))) => {
             // A log that cannot be read is damage, whatever is carved of it.
-            pass.damaged |= log.bounds().is_none();
+            pass.is_damaged |= log.bounds().is_none();
             listed.prepare_for_carved(&mut pass)?;
             carve(&mut pass, carver, log, filter.index_bounds(from, to))?;
         }
@@ -42,7 +42,7 @@ pub(super) fn print(command: &LogsCommand, source: &EvidenceSource, reporter: &R
     pass.end()
 }
 
-/// Which indexes are asked for, of the log and of what is carved.
+/// Returns the range to list from the log, and the range to carve.
 fn ranges(
     command: &LogsCommand,
     evidence: &Evidence,

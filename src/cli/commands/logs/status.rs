@@ -70,6 +70,7 @@ fn is_same(job: &JobFact<'_>, key: &JobKey) -> bool {
     job.job.as_deref() == Some(&*key.id) && namespace.is_none_or(|namespace| *namespace == *key.namespace)
 }
 
+/// Describes a change of status, in which `None` is a purge. Returns `None` if the status stayed the same.
 fn change(before: &Word, after: Option<&Word>) -> Option<String> {
     (Some(before) != after).then(|| format!("{before} → {}", after.map_or("purged", Word::as_str)))
 }

@@ -5,7 +5,7 @@ use raftscope::types::Index;
 use crate::cli::output::terminal::Reporter;
 
 /// A note lists this many indexes.
-const LISTED: usize = 5;
+const MAX_LISTED: usize = 5;
 
 #[derive(Default)]
 pub(super) struct Unattributed {
@@ -39,8 +39,8 @@ fn subject(indexes: &[Index]) -> String {
 }
 
 fn list(indexes: &[Index]) -> String {
-    let listed: Vec<String> = indexes.iter().take(LISTED).map(ToString::to_string).collect();
-    match indexes.len().saturating_sub(LISTED) {
+    let listed: Vec<String> = indexes.iter().take(MAX_LISTED).map(ToString::to_string).collect();
+    match indexes.len().saturating_sub(MAX_LISTED) {
         0 => format!("index {}", listed.join(", ")),
         more => format!("index {} and {more} more", listed.join(", ")),
     }

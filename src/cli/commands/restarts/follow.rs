@@ -1,4 +1,4 @@
-//! `restarts --follow`: the steps of restarts as they happen.
+//! Implements `restarts --follow`, which prints the steps of restarts as they happen.
 
 use raftscope::query::restarts::listing::{ListedRestart, RestartLister};
 use raftscope::query::restarts::story::RestartStep;
@@ -9,7 +9,7 @@ use raftscope::run::feed::StepFeed;
 use raftscope::types::Index;
 use serde::Serialize;
 
-use super::{RestartsCommand, alloc, pick};
+use super::{RestartsCommand, pick, short_alloc_id};
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::verdict;
 use crate::cli::commands::audit;
@@ -20,7 +20,7 @@ use crate::cli::output::terminal::Reporter;
 
 #[derive(Serialize)]
 struct StepLine<'l> {
-    /// Only without `--id`.
+    /// The ID of the restart, which is left out with `--id`.
     #[serde(skip_serializing_if = "Option::is_none")]
     restart: Option<&'l str>,
     #[serde(flatten)]
@@ -28,13 +28,15 @@ struct StepLine<'l> {
 }
 
 impl RestartsCommand {
-    /// Ends with a signal, or with the restart that `--id` names.
+    /// Follows the log until a signal arrives, or until the restart that `--id` names has ended.
     pub(super) fn follow(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, CommandError> {
         follow::check_format(&self.output, "steps")?;
         let flags = &self.replay;
         let range = self.selection.range;
-        if let Some(id) = self.id.clone().filter(|_| !flags.can_continue(range)) {
-            return self.follow_altered(source, id, reporter);
+        if let Some(id) = &self.id
+            && !flags.can_continue(range)
+        {
+            return self.follow_altered(source, id.clone(), reporter);
         }
         let mut following = flags.follow(source.path(), flags.follow_plan(&self.selection)?, reporter)?;
         let bodies = following.bodies();
@@ -47,15 +49,17 @@ impl RestartsCommand {
             feed.start_over(following.cause());
             let mut lister = RestartLister::new(&bodies);
             while following.advance(&mut replay, &mut [&mut lister])? {
-                let mut found = self.found(&lister, &replay);
+                let mut list = self.selected_restarts(&lister, &replay);
                 if let Some(id) = &mut id {
-                    if self.print_one(pick(&found, id)?, id, &mut feed, replay.range.1, reporter)? {
+                    if self.print_one(pick(&list, id)?, id, &mut feed, replay.range.1, reporter)? {
                         // The follower has warned already.
                         return Ok(source.exit(verdict::of_replay(replay, &reporter.muted())));
                     }
                 } else {
-                    found.restarts.extend(found.singles.into_iter().filter(|_| self.single));
-                    self.print_new(&found.restarts, &mut feed, replay.range.1)?;
+                    if self.single {
+                        list.restarts.append(&mut list.singles);
+                    }
+                    self.print_new(&list.restarts, &mut feed, replay.range.1)?;
                 }
                 lister.forget_settled(replay.state());
             }
@@ -63,6 +67,7 @@ impl RestartsCommand {
         Ok(following.exit())
     }
 
+    /// Follows one restart when the options keep a replay from continuing, by replaying again after each change.
     fn follow_altered(
         &self,
         source: &EvidenceSource,
@@ -78,7 +83,7 @@ impl RestartsCommand {
         })
     }
 
-    /// True when the restart has ended.
+    /// Prints the new steps of one restart, and returns true if it has ended.
     fn print_one(
         &self,
         listed: ListedRestart,
@@ -88,7 +93,7 @@ impl RestartsCommand {
         reporter: &Reporter,
     ) -> Result<bool, CommandError> {
         let restart = &listed.restart;
-        // Another one may begin like it later.
+        // `id` may be only a prefix, which a later restart could match too.
         id.clone_from(&restart.id);
         self.print_new(std::slice::from_ref(&listed), feed, now)?;
         if !restart.goes_on() {
@@ -98,9 +103,10 @@ impl RestartsCommand {
     }
 
     fn print_new(&self, restarts: &[ListedRestart], feed: &mut StepFeed, now: Index) -> Result<(), CommandError> {
-        feed.news(restarts, now).iter().try_for_each(|(restart, step)| {
-            self.print_step(&StepLine { restart: self.id.is_none().then_some(&restart.id), step })
-        })
+        for (restart, step) in &feed.news(restarts, now) {
+            self.print_step(&StepLine { restart: self.id.is_none().then_some(&restart.id), step })?;
+        }
+        Ok(())
     }
 
     fn print_step(&self, line: &StepLine<'_>) -> Result<(), CommandError> {
@@ -111,7 +117,8 @@ impl RestartsCommand {
         let restart = line.restart.map(|id| format!("{id}  ")).unwrap_or_default();
         let batch = step.batch.map(|batch| format!("batch {batch}")).unwrap_or_default();
         let time = step.time.as_deref().unwrap_or_default();
-        let text = format!("{:>7}  {time:<30}  {restart}{batch:<8}  {:<8}  {}", step.index, alloc(step), step.what);
+        let text =
+            format!("{:>7}  {time:<30}  {restart}{batch:<8}  {:<8}  {}", step.index, short_alloc_id(step), step.what);
         Ok(self.output.ready_text(&format!("{}\n", visible(&text)))?)
     }
 }

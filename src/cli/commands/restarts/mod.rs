@@ -6,6 +6,7 @@ use clap::Args;
 use jiff::Timestamp;
 use raftscope::audit::words::job_name;
 use raftscope::cluster::words::times;
+use raftscope::entry::message_type::numbers;
 use raftscope::query::filter::{EntryType, Facts, JobFact};
 use raftscope::query::restarts::json::SCHEMA_VERSION;
 use raftscope::query::restarts::listing::{ListedRestart, RestartList, RestartLister};
@@ -34,10 +35,13 @@ use crate::cli::output::terminal::Reporter;
 
 mod follow;
 
+/// The message type that changes the desired transition of allocations, as `nomad alloc stop` does.
+const DESIRED_TRANSITION: u8 = 27;
+
 const BELOW: Field<ListedRestart> = Field::text("Below", "below").shown(|listed| {
     let Some(Below { threshold, longest, .. }) = listed.restart.below else { return "-".into() };
     let group = in_group(&listed.restart, listed.below_group.as_deref());
-    let longest = longest.map(|longest| format!(" for {}", short(longest))).unwrap_or_default();
+    let longest = longest.map(|longest| format!(" for {}", short_duration(longest))).unwrap_or_default();
     format!("{threshold}{group}{longest}").into()
 });
 
@@ -66,7 +70,7 @@ const RESTARTS: [Field<ListedRestart>; 19] = [
         .shown(|ListedRestart { restart, .. }| restart.started.map(to_the_second).unwrap_or_default().into()),
     Field::hidden("finished"),
     Field::text("Took", "duration_s")
-        .shown(|ListedRestart { restart, .. }| restart.duration.map(short).unwrap_or_default().into()),
+        .shown(|ListedRestart { restart, .. }| restart.duration.map(short_duration).unwrap_or_default().into()),
     Field::hidden("batch_size"),
     Field::hidden("batch_wait_s"),
     Field::text("Batches", "batches").shown(|ListedRestart { restart, .. }| batches(restart).into()),
@@ -87,11 +91,11 @@ static STEPS: &[Field<RestartStep>] = &[
     Field::number("Term", "term"),
     Field::text("Time", "time").shown(|step| step.time.as_deref().map(in_zone).unwrap_or_default().into()),
     Field::number("Batch", "batch"),
-    Field::text("Alloc", "alloc").shown(|step| alloc(step).into()),
+    Field::text("Alloc", "alloc").shown(|step| short_alloc_id(step).into()),
     Field::text("What", "what"),
 ];
 
-fn alloc(step: &RestartStep) -> &str {
+fn short_alloc_id(step: &RestartStep) -> &str {
     let alloc = step.alloc.as_deref().unwrap_or_default();
     alloc.get(..8).unwrap_or(alloc)
 }
@@ -150,7 +154,7 @@ impl RestartsCommand {
             return self.follow(&source, reporter);
         }
         let verdict = match &self.id {
-            Some(id) => self.one(&source, id, reporter)?,
+            Some(id) => self.print_steps(&source, id, reporter)?,
             None if self.planning.plan => self.planning.run(&source, &self.selection, &self.output, reporter)?,
             None => self.list(&source, reporter)?,
         };
@@ -158,14 +162,14 @@ impl RestartsCommand {
     }
 
     fn list(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Verdict, CommandError> {
-        let Some((found, replay)) = self.find(source, reporter)? else {
+        let Some((list, replay)) = self.find(source, reporter)? else {
             self.print(&[])?;
             return Ok(source.verdict_without_entries(Verdict::Clean, reporter));
         };
         if replay.evidence.log.bounds().is_none() {
             reporter.warn("a state has no entries, so it cannot show past restarts; give a server's data directory");
         }
-        let RestartList { mut restarts, mut singles, notes, .. } = found;
+        let RestartList { mut restarts, mut singles, notes, .. } = list;
         if self.single {
             restarts.append(&mut singles);
             restarts.sort_by(|a, b| (a.restart.first, &a.restart.job).cmp(&(b.restart.first, &b.restart.job)));
@@ -201,7 +205,9 @@ impl RestartsCommand {
             }
             _ => {
                 let mut fields = Vec::from(RESTARTS);
-                fields.extend(self.min_running.map(|_| BELOW));
+                if self.min_running.is_some() {
+                    fields.push(BELOW);
+                }
                 let has_sender = restarts.iter().any(|listed| listed.restart.driver.by.is_some());
                 fields.push(if has_sender { BY } else { Field::hidden("by") });
                 Ok(self.output.rows(fields.leak()).write_all(restarts)?)
@@ -209,7 +215,7 @@ impl RestartsCommand {
         }
     }
 
-    fn one(&self, source: &EvidenceSource, id: &str, reporter: &Reporter) -> Result<Verdict, CommandError> {
+    fn print_steps(&self, source: &EvidenceSource, id: &str, reporter: &Reporter) -> Result<Verdict, CommandError> {
         let (listed, notes, replay) = self.find_one(source, id, reporter)?;
         for note in notes.iter().chain(&listed.restart.notes) {
             reporter.note(note.as_str());
@@ -225,6 +231,7 @@ impl RestartsCommand {
         Ok(verdict::of_replay(replay, reporter))
     }
 
+    /// Replays the log and returns the selected restarts, or `None` for an empty range.
     fn find(
         &self,
         source: &EvidenceSource,
@@ -237,30 +244,30 @@ impl RestartsCommand {
         let bodies = LogBodies::of(&evidence);
         let mut lister = RestartLister::new(&bodies);
         replaying::run(&mut replay, &mut [&mut lister], reporter)?;
-        Ok(Some((self.found(&lister, &replay), replay)))
+        Ok(Some((self.selected_restarts(&lister, &replay), replay)))
     }
 
-    fn found(&self, lister: &RestartLister<'_>, replay: &Replay) -> RestartList {
-        let mut found = lister.list(self.min_running);
+    fn selected_restarts(&self, lister: &RestartLister<'_>, replay: &Replay) -> RestartList {
+        let mut list = lister.list(self.min_running);
         if self.id.is_none() {
-            found.restarts.retain(|listed| self.wants(listed, replay));
-            found.singles.retain(|listed| self.wants(listed, replay));
+            list.restarts.retain(|listed| self.wants(listed, replay));
+            list.singles.retain(|listed| self.wants(listed, replay));
         }
-        found
+        list
     }
 
-    /// With the notes on the whole log.
+    /// Replays the log, and returns the restart that `id` names with the notes on the whole log.
     fn find_one(
         &self,
         source: &EvidenceSource,
         id: &str,
         reporter: &Reporter,
     ) -> Result<(ListedRestart, Vec<String>, Replay), CommandError> {
-        let Some((found, replay)) = self.find(source, reporter)? else { return Err(no_such(id, &[])) };
-        Ok((pick(&found, id)?, found.notes, replay))
+        let Some((list, replay)) = self.find(source, reporter)? else { return Err(no_such(id, &[])) };
+        Ok((pick(&list, id)?, list.notes, replay))
     }
 
-    /// Whether the range and the filter let a restart through.
+    /// Returns true if the range and the filter select a restart.
     fn wants(&self, listed: &ListedRestart, replay: &Replay) -> bool {
         let restart = &listed.restart;
         if replay.since().is_some_and(|since| restart.last < since) {
@@ -269,13 +276,14 @@ impl RestartsCommand {
         if self.selection.filter.is_empty() {
             return true;
         }
-        // One without an entry of its own has the type of the entries that show it: reports, or transitions.
+        // A restart without an entry of its own has the type of the entries that show it.
         let number = match restart.kind {
-            RestartKind::InPlace => Some(9),
-            RestartKind::Reschedule => Some(27),
+            RestartKind::InPlace => Some(numbers::CLIENT_UPDATE),
+            RestartKind::Reschedule => Some(DESIRED_TRANSITION),
             RestartKind::Entry => self.selection.types.lookup("JobRestart"),
         };
-        let term = restart.batches.first().and_then(|b| b.members.first()).map_or(Term(0), |m| m.asked.term);
+        let term =
+            restart.batches.first().and_then(|batch| batch.members.first()).map_or(Term(0), |member| member.asked.term);
         let mut facts = Facts::of(restart.first, term, number.map_or(EntryType::Snapshot, EntryType::Command));
         facts.sender = listed.sender_for(&self.selection.filter).map(Into::into);
         let stored = replay.state().job(&restart.job).map(|job| &*job.parent_id);
@@ -286,23 +294,27 @@ impl RestartsCommand {
             ..JobFact::of(&restart.job)
         });
         for member in restart.batches.iter().flat_map(|batch| &batch.members) {
-            facts.nodes.extend(replay.state().alloc(&member.alloc).map(|alloc| alloc.node_id.to_string().into()));
+            if let Some(alloc) = replay.state().alloc(&member.alloc) {
+                facts.nodes.push(alloc.node_id.to_string().into());
+            }
             facts.allocs.push(member.alloc.to_string().into());
-            facts.allocs.extend(member.replacement.as_ref().map(|id| id.to_string().into()));
+            if let Some(replacement) = &member.replacement {
+                facts.allocs.push(replacement.to_string().into());
+            }
         }
         self.selection.filter.matches(&facts, replay.last())
     }
 }
 
-/// The restart with that ID, or the only one whose ID begins like that.
-fn pick(found: &RestartList, id: &str) -> Result<ListedRestart, CommandError> {
-    let restarts: Vec<&ListedRestart> = found.restarts.iter().chain(&found.singles).collect();
+/// Returns the restart with this ID, or the only restart whose ID or run ID begins with it.
+fn pick(list: &RestartList, id: &str) -> Result<ListedRestart, CommandError> {
+    let restarts: Vec<&ListedRestart> = list.restarts.iter().chain(&list.singles).collect();
     let exact = restarts.iter().find(|listed| listed.restart.id == id);
-    let begins = |ListedRestart { restart, .. }: &&ListedRestart| {
-        restart.driver.run_id.iter().chain([&restart.id]).any(|own| own.starts_with(id))
+    let has_prefix = |ListedRestart { restart, .. }: &&ListedRestart| {
+        restart.driver.run_id.iter().chain([&restart.id]).any(|whole_id| whole_id.starts_with(id))
     };
-    let begin: Vec<&ListedRestart> = restarts.iter().copied().filter(begins).collect();
-    match (exact, begin.as_slice()) {
+    let candidates: Vec<&ListedRestart> = restarts.iter().copied().filter(has_prefix).collect();
+    match (exact, candidates.as_slice()) {
         (Some(listed), _) | (None, [listed]) => Ok((*listed).clone()),
         (None, []) => Err(no_such(id, &restarts)),
         (None, several) => {
@@ -313,9 +325,9 @@ fn pick(found: &RestartList, id: &str) -> Result<ListedRestart, CommandError> {
 }
 
 fn no_such(id: &str, restarts: &[&ListedRestart]) -> CommandError {
-    const SHOWN: usize = 5;
-    let mut ids: Vec<&str> = restarts.iter().map(|r| r.restart.id.as_str()).take(SHOWN).collect();
-    if restarts.len() > SHOWN {
+    const MAX_IDS_SHOWN: usize = 5;
+    let mut ids: Vec<&str> = restarts.iter().map(|listed| listed.restart.id.as_str()).take(MAX_IDS_SHOWN).collect();
+    if restarts.len() > MAX_IDS_SHOWN {
         ids.push("…");
     }
     let there =
@@ -331,8 +343,8 @@ fn in_zone(time: &str) -> String {
     time.parse().map_or_else(|_| time.to_owned(), |time| times::rfc3339(time, None))
 }
 
-/// A duration in few characters.
-fn short(nanos: i64) -> String {
+/// Formats a duration in a few characters.
+fn short_duration(nanos: i64) -> String {
     let seconds = nanos as f64 / 1e9;
     match seconds {
         s if s < 0.05 => "0s".to_owned(),
@@ -343,26 +355,26 @@ fn short(nanos: i64) -> String {
     }
 }
 
-/// `2+2, 3.0s` or `3x1`: how many allocations each batch has, and the wait between them.
+/// Says how many allocations each batch has, and the wait between batches, as in `2+2, 3.0s` or `3x1`.
 fn batches(restart: &Restart) -> String {
-    let sizes: Vec<usize> = restart.batches.iter().map(|b| b.members.len()).collect();
+    let sizes: Vec<usize> = restart.batches.iter().map(|batch| batch.members.len()).collect();
     let text = match sizes.as_slice() {
         [] => return String::new(),
-        [first, .., last] if sizes.len() > 2 && sizes[..sizes.len() - 1].iter().all(|s| s == first) => {
-            let whole = if last == first { sizes.len() } else { sizes.len() - 1 };
+        [first, middle @ .., last] if !middle.is_empty() && middle.iter().all(|size| size == first) => {
+            let full_batches = if last == first { sizes.len() } else { sizes.len() - 1 };
             let rest = if last == first { String::new() } else { format!("+{last}") };
-            format!("{whole}x{first}{rest}")
+            format!("{full_batches}x{first}{rest}")
         }
         [head @ .., _] if head.len() > 5 => format!("{} of up to {}", sizes.len(), sizes.iter().max().unwrap_or(&0)),
         sizes => sizes.iter().map(usize::to_string).collect::<Vec<_>>().join("+"),
     };
     match restart.batch_wait {
-        Some(wait) => format!("{text}, {}", short(wait)),
+        Some(wait) => format!("{text}, {}", short_duration(wait)),
         None => text,
     }
 }
 
-/// The fewest of a group that ran at once, of how many.
+/// Shows the fewest allocations of a group that ran at once, out of the group's count.
 fn least(listed: &ListedRestart) -> Cell {
     let Some(least) = &listed.least else { return Cell::default() };
     let worst = least.value;
@@ -373,15 +385,18 @@ fn least(listed: &ListedRestart) -> Cell {
 
 /// Names the group of a count, if the restart touched several.
 fn in_group(restart: &Restart, group: Option<&str>) -> String {
-    group.filter(|_| restart.groups.len() > 1).map(|group| format!(" {group}")).unwrap_or_default()
+    match group {
+        Some(group) if restart.groups.len() > 1 => format!(" {group}"),
+        _ => String::new(),
+    }
 }
 
-/// Whether a batch began before the one before it was `running`, or `healthy`.
+/// Shows whether some batch began before the previous batch was `running`, or else before it was `healthy`.
 fn early(batches: &[Batch]) -> Cell {
-    if batches.iter().any(|b| b.next_before_running == Some(true)) {
+    if batches.iter().any(|batch| batch.next_before_running == Some(true)) {
         return Cell::toned("running", Tone::Doubtful);
     }
-    if batches.iter().any(|b| b.next_before_healthy == Some(true)) {
+    if batches.iter().any(|batch| batch.next_before_healthy == Some(true)) {
         return Cell::toned("healthy", Tone::Doubtful);
     }
     Cell::from("-")

@@ -12,30 +12,30 @@ use raftscope::types::{Index, Term};
 use crate::cli::args::selection::Selection;
 use crate::cli::error::CommandError;
 
-/// Which rows of a state are printed. `index`, `term` and `type` of a row are those of the entry that changed it last;
-/// `parent` and `status` of a row that names a job are that job's.
+/// Chooses the rows of a state to print. For a filter, a row has the `index`, `term` and `type` of the entry that last
+/// changed it. A row that names a job has that job's `parent` and `status`.
 pub struct RowChoice<'c> {
     pub rows: &'c Selection,
     pub replay: &'c Replay,
-    /// Only rows that were changed at or after this entry.
+    /// If this is set, only the rows that were changed at or after this entry are chosen.
     pub since: Option<Index>,
 }
 
 impl RowChoice<'_> {
-    /// The wanted rows of these tables, of the state that the replay has reached.
+    /// Returns the wanted rows of these tables, in the state that the replay has reached.
     pub fn choose(&self, tables: &[TableName]) -> Result<Vec<TableRows>, CommandError> {
         self.at_least(usize::MAX, tables)
     }
 
     /// Leaves the later tables empty once the earlier ones have `needed` wanted rows.
     pub fn at_least(&self, mut needed: usize, tables: &[TableName]) -> Result<Vec<TableRows>, CommandError> {
-        let mut found = Vec::new();
+        let mut chosen = Vec::new();
         for &table in tables {
             let wanted = if needed > 0 { self.wanted_rows(table)? } else { Vec::new() };
             needed = needed.saturating_sub(wanted.len());
-            found.push((table, wanted));
+            chosen.push((table, wanted));
         }
-        Ok(found)
+        Ok(chosen)
     }
 
     fn wanted_rows(&self, table: TableName) -> Result<Vec<KeyedRow>, CommandError> {
@@ -51,21 +51,24 @@ impl RowChoice<'_> {
         Ok(rows)
     }
 
-    /// Reads only fields that [`rows::outline_all`] provides.
+    /// Returns true if `--since` and the filter select a row. It reads only fields that [`rows::outline_all`] provides.
     pub fn wants(&self, table: TableName, row: &Row) -> bool {
         // The first of these that a row has tells which entry changed it last.
         let indexes = ["ModifyIndex", "JobModifyIndex", "CreateIndex", "Value"].map(|key| row.int(key));
         let index = indexes.into_iter().find(|n| *n > 0).and_then(|n| u64::try_from(n).ok()).map_or(Index(0), Index);
-        self.since.is_none_or(|since| index >= since)
-            && (self.rows.filter.is_empty()
-                || self.rows.filter.matches(&self.facts(table, row, index), self.replay.last()))
+        if self.since.is_some_and(|since| index < since) {
+            return false;
+        }
+        let filter = &self.rows.filter;
+        filter.is_empty() || filter.matches(&self.facts(table, row, index), self.replay.last())
     }
 
     fn facts<'r>(&self, table: TableName, row: &'r Row, index: Index) -> Facts<'r> {
         let filter = &self.rows.filter;
         let evidence = &self.replay.evidence;
         let mut terms = evidence.window.terms.iter();
-        let term = terms.find(|s| (s.first_index..=s.last_index).contains(&index)).map_or(Term(0), |s| s.term);
+        let term =
+            terms.find(|span| (span.first_index..=span.last_index).contains(&index)).map_or(Term(0), |span| span.term);
         let needs_entry = filter.needs_type() || filter.needs_sender();
         let data = if needs_entry { evidence.log.data(index).ok().flatten() } else { None };
         // An entry that is not in the log belongs to the snapshot.

@@ -1,4 +1,4 @@
-//! A state as tables for people, or one of its tables as CSV.
+//! Prints a state as tables for people, or one of its tables as CSV.
 
 use raftscope::cluster::words::times;
 use raftscope::error::Error;
@@ -40,7 +40,7 @@ pub fn print_moment(output: &Output, replay: &Replay) -> Result<(), Error> {
     output.text(&format!("The state {time}after entry {index}{scope}\n\n"))
 }
 
-/// Rows leave out what does not apply, so any of them can have a further column.
+/// Prints rows as CSV. A row leaves out the fields that do not apply, so the columns are collected from all rows.
 pub fn print_csv(output: &Output, tables: &[TableRows], printer: &mut TablePrinter<'_>) -> Result<(), Error> {
     for (table, rows) in tables {
         let names = printer.field_names(*table, rows)?;
@@ -52,18 +52,20 @@ pub fn print_csv(output: &Output, tables: &[TableRows], printer: &mut TablePrint
     Ok(())
 }
 
-/// A heading and columns for each table that has rows.
-/// `sizes` has the number of rows that each table had before `--limit`.
+/// Prints a heading and columns for each table that has rows. `sizes` has the number of rows that each table had before
+/// `--limit`.
 pub fn print_tables(
     output: &Output,
     tables: &[TableRows],
     sizes: &[usize],
     printer: &mut TablePrinter<'_>,
 ) -> Result<(), Error> {
-    for (i, ((table, rows), size)) in tables.iter().zip(sizes).filter(|((_, rows), _)| !rows.is_empty()).enumerate() {
-        let break_before = if i > 0 { "\n" } else { "" };
+    let with_rows = tables.iter().zip(sizes).filter(|((_, rows), _)| !rows.is_empty());
+    for (position, ((table, rows), size)) in with_rows.enumerate() {
+        let break_before = if position > 0 { "\n" } else { "" };
         let whole = if *size > rows.len() { format!(" of {size}") } else { String::new() };
         output.ready_text(&format!("{break_before}{} ({}{whole})\n\n", table.name(), rows.len()))?;
+        // The name of a column of numbers begins with `#`.
         let heading = |column: &'static str| {
             let text = column.trim_start_matches('#');
             Heading { text, is_number: text != column, is_spare: SPARE.contains(&text) }
@@ -78,7 +80,7 @@ pub fn print_tables(
     Ok(())
 }
 
-/// Most cells repeat the one above them, and need not be parsed again.
+/// The cells of the previous row. Most cells repeat the one above them, and need not be parsed again.
 struct LastRow {
     values: Vec<Vec<u8>>,
     cells: Vec<Cell>,
@@ -100,7 +102,7 @@ impl LastRow {
     }
 }
 
-/// Text as it is, null as a dash, counts as `Pending 1 Running -1`.
+/// Turns a JSON value into a cell. Text stays as it is, null becomes a dash, and counts become `Pending 1 Running -1`.
 fn for_people(value: &[u8]) -> Cell {
     let needs_no_parsing = match value {
         [b'"', text @ .., b'"'] if !text.contains(&b'\\') => Some(text),
@@ -127,7 +129,7 @@ fn has_negative_count(value: &Value) -> bool {
     }
 }
 
-/// The numbers of an object that are not zero, and those of its inner objects after their names.
+/// Lists the numbers of an object that are not zero. The numbers of an inner object follow its name.
 fn counts(value: &Value) -> String {
     let Value::Object(object) = value else { return value.to_string() };
     let mut parts = Vec::new();

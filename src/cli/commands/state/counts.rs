@@ -99,7 +99,7 @@ impl KnownCounts {
     }
 }
 
-/// A summary has the parent of its own job, as it does in a whole state.
+/// Returns true if the filter selects a job's summary. As in a whole state, a summary has the parent of its job.
 fn selects(filter: &Filter, job: &JobKey) -> bool {
     let parent = job.parent_by_name().map_or(String::new(), |parent| parent.id.to_string());
     filter.asks_for(&JobFact { parent: Some(parent.into()), ..JobFact::of(job) })

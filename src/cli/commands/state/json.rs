@@ -1,4 +1,4 @@
-//! A state as one JSON document or as a line for each row, and through `--jq`.
+//! Prints a state as one JSON document or as one line for each row, and passes it through `--jq`.
 
 use std::io::Write;
 
@@ -14,10 +14,10 @@ use raftscope::support::jq::Reach;
 
 use crate::cli::output::format::Output;
 
-/// Hands the rows of a table as JSON, their secrets hidden, to a function, one after the other.
+/// Passes each row of a table to a callback, as JSON with its secrets hidden.
 type EachJson<'j> = dyn FnMut(&TableRows, &mut dyn FnMut(&[u8]) -> Result<(), Error>) -> Result<(), Error> + 'j;
 
-/// Keeps a document from passing for the whole state of a server.
+/// The ways in which a state is incomplete. A document lists them, so that it is not taken for a server's whole state.
 #[derive(Clone, Copy, Default)]
 pub struct StateLimits<'l> {
     pub coverage: &'l [CoverageRow],
@@ -54,7 +54,8 @@ pub fn print_lines(output: &Output, tables: &[TableRows], printer: &mut TablePri
     out.flush()
 }
 
-/// `--jq` holds its input in memory, so it gets only the tables that it reads, and one row at a time if that will do.
+/// Prints the state as one document. `--jq` holds its input in memory, so it gets only the tables that it reads, and one
+/// row at a time if that is enough.
 pub fn print(
     output: &Output,
     tables: &[TableRows],
@@ -67,9 +68,13 @@ pub fn print(
         Reach::Keys(keys) => keys.contains(table.name()),
         Reach::Everything => true,
     };
-    let (tables, _) = tables.split_at(tables.iter().rposition(|(table, _)| is_read(*table)).map_or(0, |last| last + 1));
+    // The tables after the last one that is read need no work at all.
+    let needed = tables.iter().rposition(|(table, _)| is_read(*table)).map_or(0, |last| last + 1);
+    let (tables, _) = tables.split_at(needed);
     if let (Reach::Rows(_), [before @ .., (table, rows)]) = (reach, tables) {
-        before.iter().try_for_each(|(table, rows)| printer.skip(*table, rows))?;
+        for (table, rows) in before {
+            printer.skip(*table, rows)?;
+        }
         let mut out = JsonWriter::new(&output.style, output.stdout());
         let start = format!("{{\"{}\":[", table.name());
         printer.json(*table, rows, |row| out.document(&[start.as_bytes(), row, b"]}"].concat()))?;
@@ -95,7 +100,7 @@ pub fn print_document(
     render::document(style, &json, output.stdout())
 }
 
-/// One object of lists of rows, written row by row: a state can be larger than the memory.
+/// Writes one object with a list for each table. It writes row by row, because a state can be larger than the memory.
 fn write_document(
     tables: &[TableRows],
     limits: StateLimits<'_>,
@@ -111,12 +116,12 @@ fn write_document(
         tables.iter().filter(|(table, rows)| !rows.is_empty() || table.printed() == Printed::Always || is_named(table));
     let mut before = "{";
     let mut end = "{}\n";
-    for all in printed {
-        let (table, rows) = all;
+    for table_rows in printed {
+        let (table, rows) = table_rows;
         write!(out, "{before}{table_break}\"{}\":{space}[", table.name()).map_err(Error::Output)?;
         let mut comma = "";
         let mut indented = Vec::new();
-        each_json(all, &mut |compact| {
+        each_json(table_rows, &mut |compact| {
             if pretty {
                 indented.clear();
                 json_text::indent(compact, &mut indented, 2);

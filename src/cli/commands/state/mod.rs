@@ -86,7 +86,7 @@ pub struct StateCommand {
     output: Output,
 }
 
-/// The tables of `--tables` in order, or all tables if it names none.
+/// Returns the tables of `--tables` in their usual order, or all tables if it names none.
 pub fn tables(asked: &[TableName]) -> Vec<TableName> {
     TableName::ALL.iter().copied().filter(|table| asked.is_empty() || asked.contains(table)).collect()
 }
@@ -133,7 +133,8 @@ impl StateCommand {
         let replay = match self.replay_to_state(source, reporter) {
             Ok(Some(replay)) => replay,
             Ok(None) => {
-                return self.print_empty(&tables).map(|()| source.verdict_without_entries(Verdict::Clean, reporter));
+                self.print_empty(&tables)?;
+                return Ok(source.verdict_without_entries(Verdict::Clean, reporter));
             }
             Err(reason) if matches!(reason.cause, Error::OutOfEvidence(_)) => {
                 return match self.known_counts(&tables, source, reporter) {
@@ -154,45 +155,49 @@ impl StateCommand {
         }
         self.warn_of_hidden_tables(reporter);
         let has_tables = self.keep_known(&mut tables, replay.state(), reporter)?;
-        let choice = RowChoice { rows: &self.selection, replay: &replay, since: replay.since() };
-        let mut wanted = if self.output.style.jq.is_some() && self.selection.limit.is_some() {
+        self.print_state(&tables, &replay, reporter)?;
+        Ok(verdict::with_checked_tables(replay, has_tables, reporter))
+    }
+
+    /// Prints the selected rows of these tables, in the state that the replay has reached.
+    fn print_state(&self, tables: &[TableName], replay: &Replay, reporter: &Reporter) -> Result<(), CommandError> {
+        let choice = RowChoice { rows: &self.selection, replay, since: replay.since() };
+        let mut chosen = if self.output.style.jq.is_some() && self.selection.limit.is_some() {
             // The limit counts only the rows that --jq reads.
             choice.choose(&tables.iter().copied().filter(|table| self.jq_can_reach(*table)).collect::<Vec<_>>())?
         } else {
-            choice.at_least(self.selection.max_rows(), &tables)?
+            choice.at_least(self.selection.max_rows(), tables)?
         };
-        let sizes: Vec<_> = wanted.iter().map(|(_, rows)| rows.len()).collect();
-        let removed = choice::keep_first(self.selection.max_rows(), &mut wanted);
+        let sizes: Vec<_> = chosen.iter().map(|(_, rows)| rows.len()).collect();
+        let removed = choice::keep_first(self.selection.max_rows(), &mut chosen);
         if removed > 0 && self.output.style.jq.is_some() {
             reporter.note(format!("--limit hides {} from --jq", counted(removed, "row")));
         }
-        let printer = &mut TablePrinter::new(&replay.evidence, self.output.redactor_for(&[&replay]));
+        let printer = &mut TablePrinter::new(&replay.evidence, self.output.redactor_for(&[replay]));
         match self.output.style.format {
             Format::Table => {
                 // Somebody who names the tables for a pipe gets only those.
                 if self.tables.is_empty() || self.output.style.width.is_some() {
-                    columns::print_moment(&self.output, &replay)?;
+                    columns::print_moment(&self.output, replay)?;
                 }
-                columns::print_tables(&self.output, &wanted, &sizes, printer)?;
+                columns::print_tables(&self.output, &chosen, &sizes, printer)?;
+                let claims = claims::of_rows(&chosen, replay)?;
+                if !claims.is_empty() {
+                    self.output.ready_text(&format!("\nClaims of these volumes ({})\n\n", claims.len()))?;
+                    self.output.rows(claims::FIELDS).write_all(&claims)?;
+                }
             }
-            Format::Csv => columns::print_csv(&self.output, &wanted, printer)?,
-            Format::Ndjson => json::print_lines(&self.output, &wanted, printer)?,
+            Format::Csv => columns::print_csv(&self.output, &chosen, printer)?,
+            Format::Ndjson => json::print_lines(&self.output, &chosen, printer)?,
             _ => {
-                let coverage = limited_tables(&tables, replay.state());
+                let coverage = limited_tables(tables, replay.state());
                 let limits = StateLimits { coverage: &coverage, excerpt: replay.evidence.log.facts().excerpt };
-                json::print(&self.output, &wanted, limits, printer)?;
-            }
-        }
-        if self.output.style.format == Format::Table {
-            let claims = claims::of_rows(&wanted, &replay)?;
-            if !claims.is_empty() {
-                self.output.ready_text(&format!("\nClaims of these volumes ({})\n\n", claims.len()))?;
-                self.output.rows(claims::FIELDS).write_all(&claims)?;
+                json::print(&self.output, &chosen, limits, printer)?;
             }
         }
         // The program ends sooner than it could free the rows.
-        std::mem::forget(wanted);
-        Ok(verdict::with_checked_tables(replay, has_tables, reporter))
+        std::mem::forget(chosen);
+        Ok(())
     }
 
     /// Returns `None` for an empty range.
@@ -221,7 +226,7 @@ impl StateCommand {
         Ok(Verdict::Inconclusive)
     }
 
-    /// Returns `None` if the reconstructed counts answer nothing.
+    /// Reconstructs the counts at the end of the range. Returns `None` if they cannot answer the question.
     fn known_counts(&self, tables: &[TableName], source: &EvidenceSource, reporter: &Reporter) -> Option<KnownCounts> {
         let Selection { filter, range, .. } = &self.selection;
         let jq = self.output.style.jq.as_ref();
@@ -273,7 +278,8 @@ impl StateCommand {
         if !self.replay.allow_incomplete {
             partial::require_tables(state, &tables.iter().copied().filter(is_in_jq).collect::<Vec<_>>(), "--jq")?;
         }
-        let named: Vec<_> = tables.iter().copied().filter(|one| self.tables.contains(one) || is_in_jq(one)).collect();
+        let named: Vec<_> =
+            tables.iter().copied().filter(|table| self.tables.contains(table) || is_in_jq(table)).collect();
         let scope = self.selection.filter.scope();
         // A token that may not read the jobs gets hardly any state.
         let denied = [TableName::Jobs, TableName::Allocs].into_iter().filter(|table| {
@@ -286,10 +292,11 @@ impl StateCommand {
         Ok(has_tables)
     }
 
-    /// `--filter` and `--since` choose the volumes.
+    /// Prints the claims on the volumes that `--filter` and `--since` choose.
     fn print_claims(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Verdict, CommandError> {
         let Some(replay) = self.replay_to_state(source, reporter)? else {
-            return Ok(self.output.rows(claims::FIELDS).finish().map(|()| Verdict::Clean)?);
+            self.output.rows(claims::FIELDS).finish()?;
+            return Ok(Verdict::Clean);
         };
         let choice = RowChoice { rows: &self.selection, replay: &replay, since: replay.since() };
         let claims = claims::of_rows(&choice.choose(&claims::TABLES)?, &replay)?;
@@ -305,7 +312,7 @@ impl StateCommand {
         style.jq.as_ref().is_some_and(|jq| sees_all(jq) || jq.mentions(table.name()))
     }
 
-    /// Without a log, the state has no rows.
+    /// Prints a state without rows, which is the answer for an empty range.
     fn print_empty(&self, tables: &[TableName]) -> Result<(), CommandError> {
         let tables: Vec<TableRows> = tables.iter().map(|table| (*table, Vec::new())).collect();
         match self.output.style.format {

@@ -14,7 +14,7 @@ use raftscope::run::replaying;
 use super::UiCommand;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::verdict::Verdict;
-use crate::cli::args::source::{EvidenceSource, ReplayRequest};
+use crate::cli::args::source::{EvidenceSource, ReplayRequest, partial};
 use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
@@ -31,7 +31,7 @@ impl UiCommand {
         let files = files.join().map_err(|_| CommandError::internal("see the message above"))?;
         let (subject, marks) = subject?;
         let site = UiSite::new(subject, marks, files?, &port)?;
-        // The command has no end that warnings could wait for.
+        // Warnings usually wait for the end of a command, but this one runs until it is interrupted.
         reporter.release();
         reporter.note("open this URL, and keep it to yourself; Ctrl-C ends raftscope");
         print(format!("{}\n", site.url(&port)).as_bytes())?;
@@ -39,12 +39,13 @@ impl UiCommand {
         Ok(source.exit(Verdict::Clean))
     }
 
+    /// Replays the whole log, and starts the searches for the diagnoses and for the marks on the time bar.
     fn subject(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<(UiSubject, PendingMarks), CommandError> {
         let path = source.path();
         let selection = Selection::within(Range::default(), &self.types.0);
         let replay = source.start_replay(&selection, ReplayRequest::HISTORY, reporter)?;
         let mut replay = replay.ok_or_else(|| CommandError::out_of_evidence("the log is empty"))?;
-        crate::cli::args::source::partial::note_missing_tables(replay.state(), reporter);
+        partial::note_missing_tables(replay.state(), reporter);
         let until = self.until.map(|moment| MomentRange::of(&replay).until(moment, &replay, reporter)).transpose()?;
         let mut states = SavedStates::new(&replay);
         let at_base = replay.fork();
