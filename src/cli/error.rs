@@ -74,22 +74,21 @@ impl CommandError {
 
 impl<E: Into<Error>> From<E> for CommandError {
     fn from(error: E) -> Self {
-        let (cause, mistake) = match error.into() {
-            Error::Room(cause) => match cause.downcast::<MisspeltName>() {
-                Ok(name) => (name.error, Some(Mistake::MisspeltInCluster { meant: name.meant })),
-                Err(cause) => {
-                    let mistake = match cause.downcast_ref() {
-                        Some(EvidenceError::NotEvidence { path, .. }) => {
-                            Some(Mistake::NotEvidence { path: path.clone() })
-                        }
-                        _ => None,
-                    };
-                    (Error::Room(cause), mistake)
-                }
-            },
-            cause => (cause, None),
+        let without_hints = |cause, mistake| CommandError { cause, mistake, hints: Vec::new() };
+        // `Error::Room` boxes an error of any module of the library.
+        let boxed = match error.into() {
+            Error::Room(boxed) => boxed,
+            cause => return without_hints(cause, None),
         };
-        CommandError { cause, mistake, hints: Vec::new() }
+        let boxed = match boxed.downcast::<MisspeltName>() {
+            Ok(name) => return without_hints(name.error, Some(Mistake::MisspeltInCluster { meant: name.meant })),
+            Err(boxed) => boxed,
+        };
+        let mistake = match boxed.downcast_ref() {
+            Some(EvidenceError::NotEvidence { path, .. }) => Some(Mistake::NotEvidence { path: path.clone() }),
+            _ => None,
+        };
+        without_hints(Error::Room(boxed), mistake)
     }
 }
 

@@ -33,9 +33,9 @@ use output::terminal::Reporter;
 use output::{json_out, pager, streams};
 use program::Cli;
 
-/// How deep a jq expression may call itself is up to its author, and jaq keeps its calls on the stack. Of this much, in
-/// bytes, only what is used costs memory.
-const STACK: usize = 256 << 20;
+/// The size in bytes of the stack for a command with a jq expression. jaq keeps its calls on the stack, and an expression
+/// can recurse to any depth. Only the part that is used costs memory.
+const JQ_STACK: usize = 256 << 20;
 
 /// The part of the main thread's stack that a jq expression can count on, in bytes.
 const MAIN_STACK: usize = if cfg!(windows) { 1 << 20 } else { 6 << 20 };
@@ -44,23 +44,23 @@ const MAIN_STACK: usize = if cfg!(windows) { 1 << 20 } else { 6 << 20 };
 pub fn main(args: impl IntoIterator<Item = OsString>) -> Exit {
     let args: Vec<OsString> = args.into_iter().collect();
     let is_jq = |arg: &str| arg == "find" || arg.starts_with("--jq") || arg.starts_with("--patch");
-    // On a thread of its own, the C library gets memory from the kernel page by page, which takes time.
+    // On any thread but the main one, the C library gets memory from the kernel page by page, which takes time.
     if !args.iter().any(|arg| arg.to_str().is_some_and(is_jq)) {
-        return guarded(args);
+        return run_catching_panics(args);
     }
-    let again = args.clone();
+    let args_for_fallback = args.clone();
     let run = |args, stack| {
         raftscope::support::jq::limit_stack(stack);
-        guarded(args)
+        run_catching_panics(args)
     };
-    match thread::Builder::new().name("raftscope".into()).stack_size(STACK).spawn(move || run(args, STACK)) {
+    match thread::Builder::new().name("raftscope".into()).stack_size(JQ_STACK).spawn(move || run(args, JQ_STACK)) {
         Ok(running) => running.join().unwrap_or(Exit::Failure),
-        // Where so much address space is not to be had, the stack that there is must do.
-        Err(_) => run(again, MAIN_STACK),
+        // If that much address space is not available, the main thread's stack must do.
+        Err(_) => run(args_for_fallback, MAIN_STACK),
     }
 }
 
-fn guarded(args: Vec<OsString>) -> Exit {
+fn run_catching_panics(args: Vec<OsString>) -> Exit {
     match catch_unwind(AssertUnwindSafe(|| parse_and_run(args))) {
         Ok(exit) => exit,
         Err(_) => report_end(&Reporter::without_options(), Err(CommandError::internal("see the message above"))),
@@ -104,19 +104,25 @@ fn run(mut parsed: ParsedLine, arguments: &Arguments, program: &clap::Command) -
 
 /// Writes what the pager still holds, and returns the exit code of a command that has run.
 fn finish(reporter: &Reporter, result: Result<Exit, CommandError>) -> Exit {
-    let exit =
-        report_end(reporter, result.and_then(|exit| pager::finish().map_err(CommandError::output).map(|()| exit)));
+    let result = result.and_then(|exit| {
+        pager::finish().map_err(CommandError::output)?;
+        Ok(exit)
+    });
+    let exit = report_end(reporter, result);
     if let Some(note) = json_out::note() {
         reporter.note(note);
     }
     exit
 }
 
-/// Reports what ended a run, if anything is to be said.
+/// Returns the exit code for a result. Unless the run succeeded, it prints the held messages and any error.
 fn report_end(reporter: &Reporter, result: Result<Exit, CommandError>) -> Exit {
-    // What was printed before an error stands before it.
+    // The output must come before the error.
     let _ = pager::finish();
-    let exit = result.as_ref().map_or_else(Exit::from, |exit| *exit);
+    let exit = match &result {
+        Ok(exit) => *exit,
+        Err(error) => Exit::from(error),
+    };
     if exit != Exit::Success {
         reporter.release();
     }
@@ -126,7 +132,7 @@ fn report_end(reporter: &Reporter, result: Result<Exit, CommandError>) -> Exit {
     exit
 }
 
-/// Writes `text` to stdout; used for what is made in one piece.
+/// Writes a complete text to stdout.
 fn print(text: &[u8]) -> Result<Exit, CommandError> {
     pager::print(text).map_err(CommandError::output)?;
     Ok(Exit::Success)

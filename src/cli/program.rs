@@ -64,6 +64,7 @@ impl From<FrontPageCli> for Cli {
     }
 }
 
+/// Declares the enum of commands, and a `run` that calls the `run` of each.
 macro_rules! commands {
     ($($(#[$attribute:meta])? $name:ident($command:ty),)*) => {
         #[derive(Debug, Subcommand)]

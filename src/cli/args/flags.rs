@@ -1,4 +1,4 @@
-//! The way in which commands share options, and the options for message types and for messages.
+//! Defines how commands share options, and declares `--message-type` and the options that every command has.
 //!
 //! A command flattens groups of options into its own struct. A value that needs only its own text has a `FromStr`, which clap
 //! calls. Options that depend on each other are declared in a `…Flags` struct and checked together: commands see only
@@ -45,6 +45,7 @@ struct TypeFlags {
     message_type: Vec<String>,
 }
 
+/// The names of the message types, including those from `--message-type`.
 #[derive(Clone, Debug)]
 pub struct TypeNames(pub MessageTypes);
 

@@ -22,7 +22,7 @@ const GROUPS: [(&str, &[&str]); 3] = [
 ];
 
 /// The long names of the options that `COMMAND -h` describes, in order. A command that is not listed here describes
-/// the options of its own.
+/// its own options, and not those that every command has.
 const MAIN_OPTIONS: &[(&str, &str)] = &[
     ("doctor", "all by since until follow live task-logs wait namespace json quiet"),
     ("history", "all by since until follow live namespace tz format json"),

@@ -1,4 +1,4 @@
-//! Which command was typed, and which options came with it.
+//! Records which command was typed, and which options came with it.
 //!
 //! A command reads the values of its options from its own struct. This module serves the rules that hold for all
 //! commands, such as that a running cluster cannot honour `--since`.
@@ -94,7 +94,7 @@ pub struct Invocation {
 }
 
 impl Invocation {
-    /// `matches` are those of the command itself.
+    /// Collects the options that were typed. `matches` must belong to the command, and not to the whole program.
     pub fn new(command: CommandTraits, matches: &ArgMatches) -> Self {
         let mut options = BTreeSet::new();
         let mut names_current_dir = false;
@@ -146,6 +146,7 @@ impl Invocation {
     }
 }
 
+/// Returns the ID for the key of a filter such as `node=n1`, if some rule is about that key.
 fn filter_key(filter: &str) -> Option<OptionId> {
     let (key, _) = filter.split_once(['!', '='])?;
     OptionId::named(&format!("filter {}=", key.trim().to_ascii_lowercase()))

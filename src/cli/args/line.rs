@@ -35,10 +35,13 @@ impl TypedOption {
         format!("{}{}", if self.name.len() == 1 { "-" } else { "--" }, self.name)
     }
 
+    /// Returns the option as arguments. A value that begins with a dash is attached, so that it is not taken for an
+    /// option.
     pub fn words(&self) -> Vec<String> {
         match &self.value {
             Some(value) if value.starts_with('-') && value != "-" => vec![format!("{}={value}", self.spelling())],
-            value => [self.spelling()].into_iter().chain(value.clone()).collect(),
+            Some(value) => vec![self.spelling(), value.clone()],
+            None => vec![self.spelling()],
         }
     }
 }
@@ -97,7 +100,7 @@ pub fn declared<'c>(command: &'c Command, name: &str) -> Option<&'c Arg> {
     command.get_arguments().find(|arg| arg.get_long() == Some(name) || is_short(arg))
 }
 
-/// Returns the option of `command` from which `name` differs by a slip of the finger.
+/// Returns the option of `command` that `name` is probably a typo for.
 pub fn misspelt<'c>(command: &'c Command, name: &str) -> Option<&'c Arg> {
     let names = command.get_arguments().filter_map(Arg::get_long);
     declared(command, suggest::nearest(name, names.filter(|long| long.len().abs_diff(name.len()) <= 1))?)

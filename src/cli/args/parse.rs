@@ -1,4 +1,4 @@
-//! Has clap turn the arguments into a command with typed options.
+//! Uses clap to turn the arguments into a command with typed options.
 
 use std::ffi::OsStr;
 
@@ -38,6 +38,7 @@ enum ParseError {
     Conflict(CommandError),
 }
 
+/// Parses the arguments. If they are refused, the error gives the command line that was probably meant.
 pub fn request(arguments: &mut Arguments, program: &Command) -> Result<Request, CommandError> {
     guess::refuse_credentials(&arguments.line, program)?;
     zone::set(arguments.zone.as_deref())?;

@@ -1,4 +1,4 @@
-//! `--since`, `--until` and `--last-index`.
+//! Declares `--since`, `--until` and `--last-index`, which select a range of the log.
 
 use clap::Args;
 use raftscope::replay::range::{LogMoment, Range};
@@ -19,15 +19,16 @@ pub struct RangeFlags {
     #[arg(long, value_name = "N", allow_hyphen_values = true, conflicts_with = "until", value_parser = nomads_index)]
     last_index: Option<LogMoment>,
     #[command(flatten)]
-    old: FromIndexFlag,
+    legacy: FromIndexFlag,
 }
 
 impl RangeFlags {
     pub fn get(&self) -> Range {
-        Range { since: self.since.or(self.old.from_index), until: self.until.or(self.last_index) }
+        Range { since: self.since.or(self.legacy.from_index), until: self.until.or(self.last_index) }
     }
 }
 
+/// Parses a moment as Nomad's `-last-index` counts it, where -1 is the entry before the last one.
 pub fn nomads_index(text: &str) -> Result<LogMoment, String> {
     text.parse().map(|moment| match moment {
         LogMoment::Back(n @ 1..) => LogMoment::Back(n.saturating_add(1)),

@@ -60,9 +60,9 @@ pub struct Selection {
     pub types: MessageTypes,
     /// The name before PATH. Except in a history, it becomes part of the filter when the source is opened.
     pub name: Option<AskedName>,
-    /// Whether that name may also be the ID of a page, an incident or a problem.
+    /// True if the name before PATH may also be the ID of a page, an incident or a problem.
     pub takes_ids: bool,
-    /// Set if no object has the name, and it may be such an ID.
+    /// This is set if no object has the name before PATH, and the name may be one of the IDs that `takes_ids` allows.
     pub id: OnceCell<AskedId>,
     /// The value of `--namespace`, which can be `*`.
     namespace: Option<String>,
@@ -163,9 +163,9 @@ impl Selection {
         let last = replay.last();
         let end = replay.range.1;
         replay.range.1 = last;
-        let found = name.find_in_log(self.namespace(), replay);
+        let lookup = name.find_in_log(self.namespace(), replay);
         replay.range.1 = end;
-        self.require(name, found)
+        self.narrow_to_subject(name, lookup)
     }
 
     /// Looks up the name before PATH, the sender, and the names of nodes in the filter.
@@ -182,24 +182,24 @@ impl Selection {
             ledger.find_token(token)?;
         }
         match &self.name {
-            Some(name) => self.require(name, name.find_in_ledger(self.namespace(), ledger)),
+            Some(name) => self.narrow_to_subject(name, name.find_in_ledger(self.namespace(), ledger)),
             None => Ok(()),
         }
     }
 
-    /// Narrows the rows to what was `found` under a name.
-    fn require(&self, name: &AskedName, found: Result<Subject, CommandError>) -> Result<(), CommandError> {
+    /// Narrows the rows to the subject that the lookup of a name has found. If it found none, the name may be an ID.
+    fn narrow_to_subject(&self, name: &AskedName, lookup: Result<Subject, CommandError>) -> Result<(), CommandError> {
         if self.takes_ids
-            && let Err(error) = &found
+            && let Err(error) = &lookup
             && let Some(id) = name.as_id(error)
         {
             self.id.get_or_init(|| id);
             return Ok(());
         }
-        Ok(self.filter.require_subject(found?)?)
+        Ok(self.filter.require_subject(lookup?)?)
     }
 
-    /// Whether the filter matches a row about one job at one entry. `last` is the end of the log.
+    /// Returns true if the filter matches a row about one job at one entry. `last` is the end of the log.
     pub fn wants_job(&self, job: JobFact<'_>, at: &EntryRef, last: Index) -> bool {
         let kind = self.types.lookup(&at.entry).map_or(EntryType::Snapshot, EntryType::Command);
         self.filter.matches(&Facts { jobs: vec![job], ..Facts::of(at.index, at.term, kind) }, last)

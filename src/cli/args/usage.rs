@@ -1,4 +1,4 @@
-//! clap's errors in one line that says what to type instead.
+//! Rewrites each of clap's errors as one line that says what to type instead.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -15,18 +15,18 @@ use super::arguments::Arguments;
 use super::guess::{files, words};
 use crate::cli::args::source::live::BACKUP_ADVICE;
 
-/// The line for a usage error. `command` is the whole program.
-pub fn message(error: &clap::Error, command: &clap::Command, arguments: &Arguments) -> String {
-    let subcommand = arguments.command(command);
-    let name = subcommand.map_or(command.get_name(), clap::Command::get_name);
+/// Returns the line for a usage error.
+pub fn message(error: &clap::Error, program: &clap::Command, arguments: &Arguments) -> String {
+    let subcommand = arguments.command(program);
+    let name = subcommand.unwrap_or(program).get_name();
     match error.kind() {
-        ErrorKind::InvalidSubcommand => no_such_command(&invalid(error, ContextKind::InvalidSubcommand), command),
+        ErrorKind::InvalidSubcommand => no_such_command(&context(error, ContextKind::InvalidSubcommand), program),
         ErrorKind::UnknownArgument => {
-            no_such_option(&invalid(error, ContextKind::InvalidArg), command, subcommand, arguments)
+            no_such_option(&context(error, ContextKind::InvalidArg), program, subcommand, arguments)
         }
         ErrorKind::InvalidValue => bad_value(error),
         ErrorKind::ValueValidation => {
-            let argument = invalid(error, ContextKind::InvalidArg);
+            let argument = context(error, ContextKind::InvalidArg);
             match std::error::Error::source(error) {
                 None => first_line(error),
                 Some(source) if argument.starts_with('-') => format!("{}: {source}", option_name(&argument)),
@@ -34,26 +34,25 @@ pub fn message(error: &clap::Error, command: &clap::Command, arguments: &Argumen
             }
         }
         ErrorKind::ArgumentConflict => {
-            let one = invalid(error, ContextKind::InvalidArg);
-            let other = invalid(error, ContextKind::PriorArg);
-            let one = option_name(&one);
-            let other = option_name(&other);
-            if one == other {
-                format!("{one} is given twice; give it once")
+            let option = option_name(&context(error, ContextKind::InvalidArg));
+            let earlier_option = option_name(&context(error, ContextKind::PriorArg));
+            if option == earlier_option {
+                format!("{option} is given twice; give it once")
             } else {
-                format!("{one} and {other} exclude each other; give one of them")
+                format!("{option} and {earlier_option} exclude each other; give one of them")
             }
         }
         ErrorKind::MissingRequiredArgument => {
-            let called = called(command, subcommand);
-            let missing = invalid(error, ContextKind::InvalidArg).replace("...", "");
+            let called = full_name(program, subcommand);
+            let missing = context(error, ContextKind::InvalidArg).replace("...", "");
             let subject = match missing.rsplit_once(", ") {
                 Some((others, last)) => format!("{others} and {last} are"),
                 None => format!("{missing} is"),
             };
             // In `restarts`, --job is an option of --plan.
             if missing == "--plan"
-                && let Some(line) = subcommand.and_then(|own| with_selection("--job", own, &arguments.words))
+                && let Some(subcommand) = subcommand
+                && let Some(line) = with_selection("--job", subcommand, &arguments.words)
             {
                 format!("{subject} missing; to select a job, run `{line}`")
             } else {
@@ -67,27 +66,32 @@ pub fn message(error: &clap::Error, command: &clap::Command, arguments: &Argumen
 /// Explains a command that failed because the shell split a time, as in `--since 10 minutes ago`.
 pub fn unquoted_time(typed: &[OsString]) -> Option<String> {
     let words: Vec<_> = typed.iter().map(|word| word.to_string_lossy()).collect();
-    (3..=6).rev().flat_map(|length| words.windows(length)).find_map(|window| {
-        let (option, parts) =
-            window.split_first().filter(|(option, _)| *option == "--since" || *option == "--until")?;
+    // The longest time wins. Each window has the option and the parts of its value.
+    for window in (3..=6).rev().flat_map(|length| words.windows(length)) {
+        let [option, parts @ ..] = window else { continue };
+        if option != "--since" && option != "--until" {
+            continue;
+        }
         let time = parts.join(" ");
-        let is_time = time.parse::<LogMoment>().is_ok() && !parts.iter().any(|part| Path::new(&**part).exists());
-        is_time.then(|| format!("a time with spaces needs quotes; write {option} {}", quote(&time)))
-    })
+        if time.parse::<LogMoment>().is_ok() && !parts.iter().any(|part| Path::new(&**part).exists()) {
+            return Some(format!("a time with spaces needs quotes; write {option} {}", quote(&time)));
+        }
+    }
+    None
 }
 
-/// `raftscope logs`.
-fn called(command: &clap::Command, subcommand: Option<&clap::Command>) -> String {
-    let subcommand = subcommand.map(|sub| format!(" {}", sub.get_name()));
-    format!("{}{}", command.get_name(), subcommand.unwrap_or_default())
+/// Returns a name such as `raftscope logs`.
+fn full_name(program: &clap::Command, subcommand: Option<&clap::Command>) -> String {
+    let subcommand = subcommand.map(|subcommand| format!(" {}", subcommand.get_name()));
+    format!("{}{}", program.get_name(), subcommand.unwrap_or_default())
 }
 
-/// The text of one piece of context; several are joined.
-fn invalid(error: &clap::Error, kind: ContextKind) -> String {
+/// Returns one piece of the context of clap's error as text. Several values are joined with commas.
+fn context(error: &clap::Error, kind: ContextKind) -> String {
     error.get(kind).map(ToString::to_string).unwrap_or_default()
 }
 
-/// `--format` of `--format <FORMAT>`.
+/// Returns `--format` for `--format <FORMAT>`.
 fn option_name(arg: &str) -> String {
     arg.split(" <").next().unwrap_or(arg).split(" [").next().unwrap_or(arg).to_owned()
 }
@@ -98,24 +102,24 @@ fn first_line(error: &clap::Error) -> String {
     line.strip_prefix("error: ").unwrap_or(line).to_owned()
 }
 
-/// The commands of the first release still work, but no message recommends them.
+/// Returns false for the legacy commands, which still work but which no message recommends.
 pub fn is_current(command: &clap::Command) -> bool {
     !["watch", "blame"].contains(&command.get_name())
 }
 
-fn no_such_command(typed: &str, command: &clap::Command) -> String {
-    let names = || command.get_subcommands().filter(|one| is_current(one)).map(clap::Command::get_name);
+fn no_such_command(typed: &str, program: &clap::Command) -> String {
+    let names = || program.get_subcommands().filter(|command| is_current(command)).map(clap::Command::get_name);
     let hint = match words::synonym(typed) {
         Some(name) => format!("; did you mean `{name}`?"),
         None => suggest::hint(typed, names()),
     };
     let path = Path::new(typed);
-    if (path.exists() || typed == "-" || hint.is_empty() && typed.contains(['/', '.']))
-        && let Err(error) = replay::open(path)
-    {
+    // `raftscope PATH` has no command, so the word may be a path without evidence.
+    let is_path = path.exists() || typed == "-" || (hint.is_empty() && typed.contains(['/', '.']));
+    if is_path && let Err(error) = replay::open(path) {
         return if path.is_file() { error.to_string() } else { format!("{error}{hint}") };
     }
-    let list = names().filter(|n| *n != "help").collect::<Vec<_>>().join(", ");
+    let list = names().filter(|name| *name != "help").collect::<Vec<_>>().join(", ");
     format!("there is no command `{typed}`{}", if hint.is_empty() { format!("; there are {list}") } else { hint })
 }
 
@@ -123,65 +127,78 @@ fn no_such_command(typed: &str, command: &clap::Command) -> String {
 fn with_selection(option: &str, subcommand: &clap::Command, line: &[OsString]) -> Option<String> {
     let key = option.strip_prefix("--")?;
     let words: Vec<_> = line.iter().skip(1).map(|word| word.to_string_lossy()).collect();
-    let at = words.iter().position(|word| word.split('=').next() == Some(option))?;
-    let (value, end) = match words.get(at)?.split_once('=') {
-        Some((_, value)) => (value, at + 1),
-        None => (&**words.get(at + 1).filter(|value| !value.starts_with('-'))?, at + 2),
+    let position = words.iter().position(|word| word.split('=').next() == Some(option))?;
+    let (value, end) = match words.get(position)?.split_once('=') {
+        Some((_, value)) => (value, position + 1),
+        None => (&**words.get(position + 1).filter(|value| !value.starts_with('-'))?, position + 2),
     };
     let mut quoted: Vec<_> = words.iter().map(|word| quote(word).into_owned()).collect();
-    quoted.drain(at..end);
+    quoted.drain(position..end);
     let operands = subcommand.get_positionals().next().and_then(|operands| operands.get_value_names()?.first());
     let has_filter = subcommand.get_arguments().any(|arg| arg.get_long() == Some("filter"));
     if key == "job" && operands.is_some_and(|names| names.starts_with("JOB") || names.starts_with("NAME")) {
         quoted.insert(quoted.iter().position(|word| word == subcommand.get_name())? + 1, quote(value).into_owned());
     } else if has_filter && Filter::parse([&*format!("{key}={value}")], &MessageTypes::new()).is_ok() {
-        quoted.insert(at, format!("--filter {key}={}", quote(value)));
+        quoted.insert(position, format!("--filter {key}={}", quote(value)));
     } else {
         return None;
     }
     Some(format!("raftscope {}", quoted.join(" ")))
 }
 
+fn long_options(command: &clap::Command) -> Vec<String> {
+    command.get_arguments().filter_map(clap::Arg::get_long).map(|long| format!("--{long}")).collect()
+}
+
 fn no_such_option(
     typed: &str,
-    command: &clap::Command,
+    program: &clap::Command,
     subcommand: Option<&clap::Command>,
     arguments: &Arguments,
 ) -> String {
-    let longs = |c: &clap::Command| -> Vec<String> {
-        c.get_arguments().filter_map(|a| a.get_long()).map(|long| format!("--{long}")).collect()
-    };
     let typed = typed.split('=').next().unwrap_or(typed);
-    let own = [longs(subcommand.unwrap_or(command)), longs(command), vec!["--help".to_owned()]].concat();
-    let mut hint = suggest::hint(typed, own.iter().map(String::as_str));
-    let others = command.get_subcommands().filter(|c| is_current(c) && longs(c).iter().any(|long| long == typed));
-    let others = others.map(clap::Command::get_name).collect::<Vec<_>>().join(", ");
-    let called = called(command, subcommand);
+    let accepted =
+        [long_options(subcommand.unwrap_or(program)), long_options(program), vec!["--help".to_owned()]].concat();
+    let spelling_hint = suggest::hint(typed, accepted.iter().map(String::as_str));
+    let has_option =
+        |command: &&clap::Command| is_current(command) && long_options(command).iter().any(|long| long == typed);
+    let owners =
+        program.get_subcommands().filter(has_option).map(clap::Command::get_name).collect::<Vec<_>>().join(", ");
+    let called = full_name(program, subcommand);
     if typed == "--live" {
-        return format!("--live is an option of {others}, and {called} needs a log or a backup; {BACKUP_ADVICE}");
-    } else if let Some(advice) = files::correct_moment_option(typed, &arguments.line, command) {
-        hint = format!("; {advice}");
-    } else if let Some(working) = subcommand.and_then(|own| with_selection(typed, own, &arguments.words)) {
-        hint = format!("; run `{working}`");
-    } else if let Some(advice) = files::correct_options(&arguments.line, command) {
-        hint = format!("; {advice}");
-    } else if !others.is_empty() {
-        hint = format!("; it is an option of {others}");
-    } else if hint.is_empty() {
-        hint = format!("; see `{called} --help`");
+        return format!("--live is an option of {owners}, and {called} needs a log or a backup; {BACKUP_ADVICE}");
     }
+    let hint = if let Some(advice) = files::correct_moment_option(typed, &arguments.line, program) {
+        format!("; {advice}")
+    } else if let Some(line) = subcommand.and_then(|command| with_selection(typed, command, &arguments.words)) {
+        format!("; run `{line}`")
+    } else if let Some(advice) = files::correct_options(&arguments.line, program) {
+        format!("; {advice}")
+    } else if !owners.is_empty() {
+        format!("; it is an option of {owners}")
+    } else if spelling_hint.is_empty() {
+        format!("; see `{called} --help`")
+    } else {
+        spelling_hint
+    };
     format!("{called} has no option `{typed}`{hint}")
 }
 
 fn bad_value(error: &clap::Error) -> String {
-    let option = option_name(&invalid(error, ContextKind::InvalidArg));
-    let [typed, list] = [ContextKind::InvalidValue, ContextKind::ValidValue].map(|kind| invalid(error, kind));
-    let hint = if list.is_empty() { String::new() } else { suggest::hint(&typed, list.split(", ")) };
-    match (&*typed, &*list, &*hint) {
-        ("", "", _) => format!("{option} needs a value"),
-        ("", ..) => format!("{option} needs a value: {list}"),
-        (_, "", _) => format!("{option} cannot be `{typed}`"),
-        (_, _, "") => format!("{option} cannot be `{typed}`; it can be {list}"),
-        _ => format!("{option} cannot be `{typed}`{hint}"),
+    let option = option_name(&context(error, ContextKind::InvalidArg));
+    let typed = context(error, ContextKind::InvalidValue);
+    let valid_values = context(error, ContextKind::ValidValue);
+    match (typed.is_empty(), valid_values.is_empty()) {
+        (true, true) => format!("{option} needs a value"),
+        (true, false) => format!("{option} needs a value: {valid_values}"),
+        (false, true) => format!("{option} cannot be `{typed}`"),
+        (false, false) => {
+            let hint = suggest::hint(&typed, valid_values.split(", "));
+            if hint.is_empty() {
+                format!("{option} cannot be `{typed}`; it can be {valid_values}")
+            } else {
+                format!("{option} cannot be `{typed}`{hint}")
+            }
+        }
     }
 }

@@ -10,7 +10,7 @@ use crate::cli::error::CommandError;
 
 const VARIABLE: &str = "RAFTSCOPE_TZ";
 
-/// Runs before clap, which needs the zone to parse the values of other options.
+/// Sets the zone for the whole process. This runs before clap, which needs the zone to parse other options.
 pub fn set(option: Option<&str>) -> Result<(), CommandError> {
     let variable = env::var(VARIABLE).unwrap_or_default();
     let (source, name) = match option {

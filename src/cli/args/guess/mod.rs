@@ -28,7 +28,10 @@ use rules::CorrectedLine;
 pub fn refuse_credentials(line: &TypedLine, program: &Command) -> Result<(), CommandError> {
     let Some(variable) = line.credential else { return Ok(()) };
     let correction = if line.has("live") || !line.has_path() { CorrectedLine::of(line.clone(), program) } else { None };
-    let mut hint = correction.map_or("leave the argument out".to_owned(), |correction| correction.advice());
+    let mut hint = match correction {
+        Some(correction) => correction.advice(),
+        None => "leave the argument out".to_owned(),
+    };
     if variable != words::UNUSED_CREDENTIAL {
         hint = format!("set {variable}, and {hint}");
     }
@@ -71,6 +74,7 @@ pub fn explain_failure(error: CommandError, arguments: &Arguments, program: &Com
     }
 }
 
+/// Returns a better error for a line that cannot be parsed, if a correction is known.
 fn correct_usage(line: &TypedLine, program: &Command) -> Option<CommandError> {
     if let Some(error) = files::correct_command(line, program) {
         return Some(error);
@@ -87,6 +91,7 @@ fn correct_usage(line: &TypedLine, program: &Command) -> Option<CommandError> {
     Some(CommandError::usage(correction.reason.as_ref()?).with_hint(correction.advice()))
 }
 
+/// Returns true if the line is probably a question for a running cluster, even if it lacks `--live`.
 fn is_about_cluster(line: &TypedLine) -> bool {
     if line.has("live") {
         return true;
@@ -144,8 +149,12 @@ fn suggest_cluster(path: &str, line: &TypedLine, program: &Command) -> Option<St
     }
 }
 
+/// Returns `VALUE` for `--name=VALUE`, and any other word as it is.
 fn without_option_name(word: &str) -> &str {
-    word.split_once('=').filter(|(name, _)| name.starts_with('-')).map_or(word, |(_, value)| value)
+    match word.split_once('=') {
+        Some((name, value)) if name.starts_with('-') => value,
+        _ => word,
+    }
 }
 
 fn has_address() -> bool {

@@ -23,6 +23,7 @@ const SUBSTITUTES: [(&str, &str); 6] = [
     ("watch", "audit"),
 ];
 
+/// A command line for a running cluster, made from one that raftscope refuses.
 pub struct CorrectedLine {
     /// The first mistake that was found.
     pub reason: Option<String>,
@@ -52,11 +53,13 @@ impl CorrectedLine {
 
     /// Returns a clause such as ``run `raftscope doctor --live web` ``.
     pub fn advice(&self) -> String {
-        let commands = self.commands().into_iter().map(|words| {
-            let words = words.iter().map(|word| quote(word).into_owned());
-            format!("`{}`", self.variables.iter().cloned().chain(words).collect::<Vec<_>>().join(" "))
-        });
-        format!("run {}", commands.into_iter().collect::<Vec<_>>().join(" and "))
+        let mut commands = Vec::new();
+        for words in self.commands() {
+            let mut quoted = self.variables.clone();
+            quoted.extend(words.iter().map(|word| quote(word).into_owned()));
+            commands.push(format!("`{}`", quoted.join(" ")));
+        }
+        format!("run {}", commands.join(" and "))
     }
 
     /// Returns the words of one command for each name.
@@ -69,17 +72,20 @@ impl CorrectedLine {
         self.line.operands.iter().map(|name| start.iter().chain([name]).cloned().collect()).collect()
     }
 
+    /// Records a mistake, unless an earlier one is known.
     fn note(&mut self, reason: impl Into<String>) {
         self.reason.get_or_insert(reason.into());
     }
 
+    /// Adds an option, unless the line already has it with this value.
     fn add(&mut self, name: &str, value: Option<&str>) {
         if !self.line.options.iter().any(|option| option.name == name && option.value.as_deref() == value) {
             self.line.options.push(TypedOption::new(name, value));
         }
     }
 
-    /// The address of a page in Nomad's web UI also names an object, as in `/ui/jobs/web@shop`.
+    /// Turns each operand that is an address into `--address`. The address of a page in Nomad's web UI also names an
+    /// object, as in `/ui/jobs/web@shop`, and that name becomes an operand.
     fn move_addresses(&mut self) {
         for operand in take(&mut self.line.operands) {
             if !live::is_url(&operand) {
@@ -90,10 +96,15 @@ impl CorrectedLine {
             let url = operand.split(['?', '#']).next().unwrap_or_default();
             let (address, page) = url.split_once("/ui/").unwrap_or((url, ""));
             self.add("address", Some(address));
-            self.line.operands.extend(page.split('/').nth(1).filter(|name| !name.is_empty()).map(str::to_owned));
+            if let Some(name) = page.split('/').nth(1)
+                && !name.is_empty()
+            {
+                self.line.operands.push(name.to_owned());
+            }
         }
     }
 
+    /// Sets the command that comes closest to the typed one on a running cluster, and returns its definition.
     fn choose_command<'c>(&mut self, program: &'c Command) -> Option<&'c Command> {
         let mut name = match (self.line.command.take(), words::meant_command(&self.line.operands, program)) {
             (Some(name), _) => name,
@@ -135,8 +146,8 @@ impl CorrectedLine {
     fn translate(&mut self, option: TypedOption, command: &Command, program: &Command) -> Option<()> {
         let name = option.name.as_str();
         let value = option.value.as_deref();
-        if let Some(known) = declared(command, name).or(declared(program, name)) {
-            self.keep(known, value);
+        if let Some(declared_option) = declared(command, name).or(declared(program, name)) {
+            self.keep(declared_option, value);
             return Some(());
         }
         self.note(format!("raftscope {} has no option `{}`", command.get_name(), option.spelling()));
@@ -145,7 +156,9 @@ impl CorrectedLine {
         if let Some(variable) = counterpart(&words::TLS_SETTINGS, name) {
             self.variables.push(format!("{variable}={}", quote(value.unwrap_or("true"))));
         } else if words::SELECTORS.contains(&name) {
-            self.line.operands.extend(option.value);
+            if let Some(object) = option.value {
+                self.line.operands.push(object);
+            }
         } else if let Some(meant) = declared(command, name) {
             self.keep(meant, value);
         } else if name == "namespace" {
@@ -160,6 +173,7 @@ impl CorrectedLine {
         Some(())
     }
 
+    /// Adds an option of raftscope to the line, unless a running cluster cannot honour it.
     fn keep(&mut self, option: &Arg, value: Option<&str>) {
         let name = option.get_long().unwrap_or_default();
         if name == "follow" {

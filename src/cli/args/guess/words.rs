@@ -131,10 +131,12 @@ pub fn takes_value(name: &str) -> bool {
     is_tls_value || SELECTORS.contains(&name) || MOMENT_OPTIONS.contains(&name) || WITH_VALUE.contains(&name)
 }
 
+/// Looks up `word` in one of the tables of pairs.
 pub fn counterpart(pairs: &[(&str, &'static str)], word: &str) -> Option<&'static str> {
-    pairs.iter().find(|(known, _)| *known == word).map(|(_, counterpart)| *counterpart)
+    pairs.iter().find(|(key, _)| *key == word).map(|(_, counterpart)| *counterpart)
 }
 
+/// Returns the command of raftscope for which other tools have this word.
 pub fn synonym(word: &str) -> Option<&'static str> {
     SYNONYMS.iter().find(|(_, words)| words.contains(&word)).map(|(command, _)| *command)
 }
@@ -156,7 +158,7 @@ impl<'w> NomadAction<'w> {
 
     pub fn complaint(&self) -> String {
         let NomadAction { noun, verb } = self;
-        if ACTIONS.iter().any(|(own, verbs)| own == noun && verbs.contains(verb)) {
+        if ACTIONS.iter().any(|(listed_noun, verbs)| listed_noun == noun && verbs.contains(verb)) {
             format!("there is no command `{noun} {verb}`; use `nomad {noun} {verb}`")
         } else {
             format!("there is no command `{noun} {verb}`; see `nomad {noun} -help`")
@@ -170,9 +172,11 @@ pub struct MeantCommand<'c> {
     pub word_count: usize,
 }
 
+/// Returns the command that the first operands are a synonym or a misspelling of. A noun of Nomad may come first, as in
+/// `job status`.
 pub fn meant_command<'c>(operands: &[String], program: &'c Command) -> Option<MeantCommand<'c>> {
     let of_word = |word: &String| {
-        let names = program.get_subcommands().filter(|one| is_current(one)).map(Command::get_name);
+        let names = program.get_subcommands().filter(|command| is_current(command)).map(Command::get_name);
         // A job such as `report-mailer` only begins like a command.
         synonym(word).or_else(|| suggest::nearest(word, names.filter(|name| name.len().abs_diff(word.len()) <= 1)))
     };

@@ -43,14 +43,17 @@ pub struct ReplayFlags {
     pub appended: AppendFlag,
 }
 
-/// The index and the expression of `--patch`. A time has colons of its own, so the longest index before one counts.
+/// Parses `--patch` into its moment and its expression. A time has colons too, so this splits at the last colon that
+/// follows a valid moment.
 fn patch(text: &str) -> Result<(LogMoment, String), String> {
-    let mut cuts = text.match_indices(':').filter_map(|(cut, _)| {
-        let (index, code) = text.split_at(cut);
-        Some((index.parse().ok()?, code.get(1..)?.trim().to_owned()))
-    });
-    let wanted = "an entry, a colon and a jq expression, as in '1609: .Job.Status = \"\"'";
-    cuts.next_back().ok_or_else(|| format!("{text:?} has to be {wanted}"))
+    for (colon, _) in text.rmatch_indices(':') {
+        let (moment, rest) = text.split_at(colon);
+        if let (Ok(moment), Some(code)) = (moment.parse(), rest.strip_prefix(':')) {
+            return Ok((moment, code.trim().to_owned()));
+        }
+    }
+    let expected = "an entry, a colon and a jq expression, as in '1609: .Job.Status = \"\"'";
+    Err(format!("{text:?} has to be {expected}"))
 }
 
 impl ReplayFlags {

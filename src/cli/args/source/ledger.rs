@@ -1,4 +1,4 @@
-//! What commands share when they answer from a ledger.
+//! Chooses the range of a ledger that a command answers from, and warns of the gaps in it.
 
 use raftscope::error::Error;
 use raftscope::ledger::{LedgerFile, LedgerSpan, StoredCounts};
@@ -13,21 +13,21 @@ use crate::cli::output::terminal::Reporter;
 /// Warns of the gaps in a range and of its entries that could not be replayed, and returns the verdict of an answer
 /// without findings.
 pub fn judge(span: &LedgerSpan, reporter: &Reporter) -> Verdict {
-    const SHOWN: usize = 5;
+    const MAX_GAPS_SHOWN: usize = 5;
     for reason in span.unreadable.reasons() {
         reporter.warn(reason);
     }
     let gaps = &span.gaps;
-    for gap in gaps.iter().take(SHOWN) {
+    for gap in gaps.iter().take(MAX_GAPS_SHOWN) {
         reporter.warn(format!("the ledger lacks {gap}"));
     }
-    if gaps.len() > SHOWN {
+    if gaps.len() > MAX_GAPS_SHOWN {
         reporter.warn(format!("there are {} gaps; `raftscope info --json` lists them all", gaps.len()));
     }
     verdict::clean_if(span.is_sure())
 }
 
-/// Something was not found. That is no mistake of the user's if it can be in one of the gaps.
+/// Turns the error for an unknown name into a lack of evidence if the ledger has gaps, because the name can be in one.
 pub fn unless_in_gap(error: CommandError, span: &LedgerSpan, flags: &ReplayFlags, reporter: &Reporter) -> CommandError {
     let is_unknown_name = matches!(error.cause, Error::Usage(_)) && error.mistake.is_none();
     if !is_unknown_name || span.gaps.is_empty() {
@@ -37,7 +37,7 @@ pub fn unless_in_gap(error: CommandError, span: &LedgerSpan, flags: &ReplayFlags
     if flags.allow_incomplete { error } else { CommandError::out_of_evidence(error.to_string()) }
 }
 
-/// With `--committed-only`, the range ends at the last entry that is proven.
+/// Returns the range as it is, or with `--committed-only` ends it at the last entry that is proven to be committed.
 pub fn committed(
     ledger: &LedgerFile,
     range: Range,
@@ -48,13 +48,15 @@ pub fn committed(
         return Ok(range);
     }
     let proven = ledger.proven()?;
-    let asked = ledger.event_span(&range, ())?.entries;
-    let Some((_, last)) = asked.filter(|(_, last)| *last > proven) else { return Ok(range) };
+    let Some((_, last)) = ledger.event_span(&range, ())?.entries else { return Ok(range) };
+    if last <= proven {
+        return Ok(range);
+    }
     reporter.note(format!("entries {} to {last} are left out: nothing proves that they were committed", proven.next()));
     Ok(Range { until: Some(LogMoment::AtMost(proven.0)), ..range })
 }
 
-/// The range of a ledger that a selection covers. Warns of what makes it unsure.
+/// Returns the range of a ledger that a selection covers, and warns of its gaps and unreadable entries.
 pub fn asked_span(
     ledger: &LedgerFile,
     selection: &Selection,

@@ -19,7 +19,7 @@ use crate::cli::args::selection::Selection;
 use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
-/// It stands where a path would in suggested commands.
+/// Suggested commands have this option in place of a path.
 pub const OPTION: &str = "--live";
 
 /// The options that need `--live`.
@@ -60,12 +60,13 @@ impl ClusterTarget {
         target
     }
 
+    /// Makes all later requests of this process go to this cluster.
     pub fn select(&self) {
         #[cfg(feature = "live")]
         raftscope_client::connect::override_variables(self.0.clone());
     }
 
-    /// Without these variables, a suggested repair would go to another cluster.
+    /// Says which variables to export. Without them, a suggested repair would go to another cluster.
     pub fn explain_suggestions(&self, reporter: &Reporter) {
         // An address can have a password.
         let shown = |value: &str| if value.contains('@') { "…".to_owned() } else { quote(value).into_owned() };
@@ -122,7 +123,7 @@ pub struct EarlierFailure {
     pub next: String,
 }
 
-/// The options of the gate.
+/// The options of `doctor --wait`, which is the gate for a deploy.
 #[cfg_attr(not(feature = "live"), expect(dead_code, reason = "nothing is read"))]
 pub struct GateOptions<'o> {
     pub limit: Duration,
@@ -152,6 +153,7 @@ impl LiveAnswer {
         };
         let name = selection.name_text();
         let namespace = selection.namespace_to_read();
+        // If the name is the ID of a job's allocation or the like, it is enough to read that job.
         let owner = match (name, need) {
             (Some(id), LiveNeed::Diagnosis | LiveNeed::History(_)) => live::job_behind_id(id, namespace),
             _ => Ok(None),
@@ -245,7 +247,7 @@ impl LiveAnswer {
         reporter: &Reporter,
     ) -> Result<Option<EarlierFailure>, CommandError> {
         let earlier = self.cluster.quote_output(report, replay, secret_values, reporter)?;
-        Ok(earlier.map(|own| EarlierFailure { job: own.job, output: own.output, next: own.next }))
+        Ok(earlier.map(|failure| EarlierFailure { job: failure.job, output: failure.output, next: failure.next }))
     }
 }
 
@@ -282,7 +284,7 @@ impl LiveAnswer {
     }
 }
 
-/// Refuses operands that are more than a name.
+/// Refuses any operand but a single name, because `--live` takes the place of PATH.
 pub(super) fn refuse_path(matches: &ArgMatches) -> Result<(), CommandError> {
     let operands = ["operands", "paths"].into_iter().filter_map(|id| matches.try_get_many::<PathBuf>(id).ok()?);
     match operands.flatten().collect::<Vec<_>>().as_slice() {

@@ -9,7 +9,7 @@ use super::live::LiveNeed;
 use super::verdict::{self, Verdict};
 use crate::cli::output::terminal::Reporter;
 
-/// The question decides which tables are read. They are read whole, also for a job without a problem.
+/// A question about the past, which decides the tables to read. They are read whole, even for a job without a problem.
 #[derive(Clone, Copy)]
 pub enum PastQuestion {
     /// Without a log, the history of a cluster consists of the versions of its jobs.
@@ -24,10 +24,9 @@ impl PastQuestion {
         match self {
             PastQuestion::ClusterHistory => LiveNeed::Tables(vec![Jobs, JobVersions, AclTokens]),
             PastQuestion::ObjectHistory => {
-                let of_jobs = [Jobs, JobVersions, Allocs, Evals, Deployments, ServiceRegistrations];
-                LiveNeed::History(
-                    [of_jobs, [Nodes, AclTokens, Variables, HostVolumes, CsiVolumes, CsiPlugins]].concat(),
-                )
+                let job_tables = [Jobs, JobVersions, Allocs, Evals, Deployments, ServiceRegistrations];
+                let other_tables = [Nodes, AclTokens, Variables, HostVolumes, CsiVolumes, CsiPlugins];
+                LiveNeed::History([job_tables, other_tables].concat())
             }
             PastQuestion::Specification => LiveNeed::Tables(vec![Jobs, JobVersions, JobSubmissions]),
         }
@@ -44,7 +43,10 @@ pub fn judge_past(replay: Replay, subject: Option<&Subject>, reporter: &Reporter
         Some(_) => (&[], QuestionScope::Cluster),
     };
     let is_answered = coverage::has_rows(replay.state(), needed, scope);
-    if !is_answered && let Some(lack) = replay.state().coverage().and_then(|c| coverage::tables_in_words(c, needed)) {
+    if !is_answered
+        && let Some(state_coverage) = replay.state().coverage()
+        && let Some(lack) = coverage::tables_in_words(state_coverage, needed)
+    {
         reporter.warn(lack);
     }
     verdict::with_checked_tables(replay, is_answered, reporter)

@@ -112,6 +112,7 @@ impl OptionRule {
     }
 }
 
+/// Says that an option needs a log, which this kind of source lacks.
 pub fn lack_of_log(option: OptionId, source: SourceKind) -> String {
     match source {
         Cluster => format!("{option} needs a log, and {} has only the present state", live::OPTION),
@@ -130,10 +131,10 @@ impl Invocation {
     /// Refuses the options that the source cannot honour, or warns of them.
     pub(super) fn check(&self, source: SourceKind, reporter: &Reporter) -> Result<(), CommandError> {
         self.refuse_options(source)?;
-        for warning in
-            [Reaction::Warn, Reaction::Caution].into_iter().flat_map(|reaction| self.messages(source, reaction))
-        {
-            reporter.warn(warning);
+        for reaction in [Reaction::Warn, Reaction::Caution] {
+            for warning in self.messages(source, reaction) {
+                reporter.warn(warning);
+            }
         }
         Ok(())
     }
@@ -148,8 +149,11 @@ impl Invocation {
     fn messages(&self, source: SourceKind, reaction: Reaction) -> Vec<String> {
         let mut messages = Vec::new();
         for rule in RULES.iter().filter(|rule| rule.reaction == reaction && rule.applies_to(self.command, source)) {
-            messages
-                .extend(rule.options.iter().filter(|option| self.has(**option)).map(|option| rule.message(*option)));
+            for &option in rule.options {
+                if self.has(option) {
+                    messages.push(rule.message(option));
+                }
+            }
         }
         messages
     }

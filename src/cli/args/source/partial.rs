@@ -1,4 +1,4 @@
-//! What commands say of a printed state or a debug bundle, apart from the line that `audit` and `doctor` print.
+//! Reports the tables that partial evidence lacks. Such evidence is a printed state, a debug bundle or a running cluster.
 
 use raftscope::cluster::coverage::{self, QuestionScope};
 use raftscope::evidence::Evidence;
@@ -9,12 +9,14 @@ use raftscope::fsm::table::TableName;
 use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
-/// Fails if the evidence lacks one of these tables, which `asker` would otherwise take for empty.
+/// Fails if the evidence lacks one of these tables. `asker` is the command or option that would take it for empty.
 pub fn require_tables(state: &State, tables: &[TableName], asker: &str) -> Result<(), CommandError> {
     let Some(coverage) = state.coverage() else { return Ok(()) };
     let missing: Vec<_> = tables.iter().copied().filter(|table| coverage.of(*table).is_missing()).collect();
-    coverage::tables_in_words(coverage, &missing)
-        .map_or(Ok(()), |lack| Err(CommandError::out_of_evidence(format!("{asker}: {lack}"))))
+    match coverage::tables_in_words(coverage, &missing) {
+        Some(lack) => Err(CommandError::out_of_evidence(format!("{asker}: {lack}"))),
+        None => Ok(()),
+    }
 }
 
 /// Returns what messages call evidence that has a state and no entries, and `None` for a log.
@@ -44,13 +46,11 @@ pub fn check_tables(
     let Some(coverage) = state.coverage() else { return true };
     let is_answered = coverage::has_rows(state, named, scope);
     let is_whole_for_job = |table: &TableName| {
-        let own = coverage.of(*table);
-        !own.stubs && scope.job().is_some_and(|job| own.covers_job(job))
+        let table_coverage = coverage.of(*table);
+        !table_coverage.stubs && scope.job().is_some_and(|job| table_coverage.covers_job(job))
     };
-    match coverage::tables_in_words(
-        coverage,
-        &tables.iter().copied().filter(|table| !is_whole_for_job(table)).collect::<Vec<_>>(),
-    ) {
+    let incomplete: Vec<_> = tables.iter().copied().filter(|table| !is_whole_for_job(table)).collect();
+    match coverage::tables_in_words(coverage, &incomplete) {
         Some(lack) if is_answered => reporter.note(lack),
         Some(lack) => reporter.warn(lack),
         None => {}

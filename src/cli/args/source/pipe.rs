@@ -6,7 +6,7 @@ use crate::cli::args::invocation::Invocation;
 use crate::cli::output::terminal::Reporter;
 
 pub fn is_pipe(path: &Path) -> bool {
-    path.as_os_str() == "-" || path.metadata().is_ok_and(|about| !about.is_file() && !about.is_dir())
+    path.as_os_str() == "-" || path.metadata().is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir())
 }
 
 /// The path as a heading shows it.
@@ -31,7 +31,7 @@ pub(super) fn note_if_ignored(paths: &[PathBuf], invocation: &Invocation, report
 #[cfg(unix)]
 fn is_stdin_piped() -> bool {
     use std::os::unix::fs::FileTypeExt;
-    std::fs::metadata("/dev/stdin").is_ok_and(|about| about.file_type().is_fifo())
+    std::fs::metadata("/dev/stdin").is_ok_and(|metadata| metadata.file_type().is_fifo())
 }
 
 #[cfg(not(unix))]

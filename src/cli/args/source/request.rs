@@ -23,7 +23,7 @@ pub struct SourceRequest<'r> {
     flags: &'r ReplayFlags,
     operands: &'r [PathBuf],
     form: OperandForm,
-    /// This is `None` without `--live`.
+    /// What to read from a running cluster. This is `None` without `--live`.
     cluster: Option<LiveNeed>,
     notes_origin: bool,
 }
@@ -101,7 +101,7 @@ impl EvidenceSource {
         Self::at_paths(invocation, flags, vec![path.to_owned()], reporter)
     }
 
-    /// Several paths are the logs of several servers.
+    /// Finds the source at one or more paths. Several paths are the logs of several servers.
     pub fn at_paths(
         invocation: &Invocation,
         flags: &ReplayFlags,

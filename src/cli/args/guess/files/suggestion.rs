@@ -30,7 +30,12 @@ pub(super) fn command_line(line: &TypedLine, program: &Command) -> Option<String
 }
 
 /// Returns a line for another command, with those of the options that it accepts.
-pub(super) fn as_command(command: &str, operands: &[String], options: Vec<TypedOption>, program: &Command) -> TypedLine {
+pub(super) fn as_command(
+    command: &str,
+    operands: &[String],
+    options: Vec<TypedOption>,
+    program: &Command,
+) -> TypedLine {
     let mut line = TypedLine { command: Some(command.to_owned()), operands: operands.to_vec(), ..TypedLine::default() };
     let option_count = options.len();
     for option in options {
