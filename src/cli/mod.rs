@@ -33,8 +33,8 @@ use output::terminal::Reporter;
 use output::{json_out, pager, streams};
 use program::Cli;
 
-/// The size in bytes of the stack for a command with a jq expression. jaq keeps its calls on the stack, and an expression
-/// can recurse to any depth. Only the part that is used costs memory.
+/// The size in bytes of the stack for a command with a jq expression. jaq keeps its calls on the stack, and an
+/// expression can recurse to any depth. Only the part that is used costs memory.
 const JQ_STACK: usize = 256 << 20;
 
 /// The part of the main thread's stack that a jq expression can count on, in bytes.

@@ -324,7 +324,8 @@ impl RowCollector<'_> {
         }
     }
 
-    /// Adds a row for each of these jobs of a snapshot. A job's parent comes from the first of the states that has the job.
+    /// Adds a row for each of these jobs of a snapshot. A job's parent comes from the first of the states that has the
+    /// job.
     fn snapshot(&mut self, jobs: BTreeMap<JobKey, Option<JobView>>, states: &[&State], index: Index, term: Term) {
         let facts = Facts::of(index, term, EntryType::Snapshot);
         for (key, view) in jobs {

@@ -1,4 +1,5 @@
-//! Reports the tables that partial evidence lacks. Such evidence is a printed state, a debug bundle or a running cluster.
+//! Reports the tables that partial evidence lacks. Such evidence is a printed state, a debug bundle or a running
+//! cluster.
 
 use raftscope::cluster::coverage::{self, QuestionScope};
 use raftscope::evidence::Evidence;

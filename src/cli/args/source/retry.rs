@@ -7,8 +7,8 @@ use crate::cli::output::terminal::Reporter;
 
 const ATTEMPTS: usize = 10;
 
-/// Repeats `run` until no compaction interrupts it. Output cannot be taken back, so a command that has printed any is not
-/// repeated. A running server's log is copied before a command prints, so only that copy can be interrupted.
+/// Repeats `run` until no compaction interrupts it. Output cannot be taken back, so a command that has printed any is
+/// not repeated. A running server's log is copied before a command prints, so only that copy can be interrupted.
 pub fn past_compactions(
     reporter: &Reporter,
     mut run: impl FnMut() -> Result<Exit, CommandError>,

@@ -1,7 +1,7 @@
 //! The `info` command describes what a log, a backup or a ledger holds.
 //!
-//! `contents.rs` prints the tables that `--types` shows for a snapshot. `ledger.rs` describes a ledger, and `partial.rs` a
-//! printed state or a debug bundle.
+//! `contents.rs` prints the tables that `--types` shows for a snapshot. `ledger.rs` describes a ledger, and
+//! `partial.rs` a printed state or a debug bundle.
 
 use std::fmt::Write as _;
 use std::ops::ControlFlow;
@@ -37,8 +37,8 @@ mod partial;
 use partial::PartialInfo;
 
 /// The columns of the one row in CSV.
-const LOG_COLUMNS: &str = "path store size first_index last_index entries bytes complete terms gaps damage undecodable servers \
-                   writer stable";
+const LOG_COLUMNS: &str = "path store size first_index last_index entries bytes complete terms gaps damage \
+                           undecodable servers writer stable";
 
 static TYPES: &[Field<TypeCount>] = &[
     Field::text("Type", "type").shown(|row| row.label().into()),

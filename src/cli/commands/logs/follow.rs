@@ -58,8 +58,8 @@ fn follow_entries(following: &mut Following, pass: &mut Pass<'_>) -> Result<(), 
     Ok(())
 }
 
-/// Follows the log along a replay. A replay that starts over delivers old entries again, but only those that a new leader
-/// has replaced are printed again.
+/// Follows the log along a replay. A replay that starts over delivers old entries again, but only those that a new
+/// leader has replaced are printed again.
 fn follow_replay(following: &mut Following, pass: &mut Pass<'_>) -> Result<(), CommandError> {
     let mut next = Index(0);
     while let Some(mut replay) = following.start()? {

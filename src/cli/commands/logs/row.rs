@@ -132,7 +132,8 @@ impl RowDecoder {
         }
     }
 
-    /// Returns the row of one entry. The caller gives `facts` if it has them already, and `salvaged` for a carved entry.
+    /// Returns the row of one entry. The caller gives `facts` if it has them already, and `salvaged` for a carved
+    /// entry.
     pub fn row(
         &mut self,
         record: &Record<'_>,

@@ -54,8 +54,8 @@ pub fn print_lines(output: &Output, tables: &[TableRows], printer: &mut TablePri
     out.flush()
 }
 
-/// Prints the state as one document. `--jq` holds its input in memory, so it gets only the tables that it reads, and one
-/// row at a time if that is enough.
+/// Prints the state as one document. `--jq` holds its input in memory, so it gets only the tables that it reads, and
+/// one row at a time if that is enough.
 pub fn print(
     output: &Output,
     tables: &[TableRows],
