@@ -48,6 +48,12 @@ pub(super) fn describe(head: &[u8], len: Option<u64>) -> String {
     if let Some(refusal) = Product::of_state(head).and_then(|product| product.refusal("snapshot")) {
         return refusal;
     }
+    if let Some(format) = format_of_listing(head) {
+        return format!(
+            "this is {format} from `raftscope logs`, which cannot be replayed; export the log again with \
+             `raftscope logs --json PATH`"
+        );
+    }
     if let Some(message) = short_message(head) {
         let hint = if TOKEN_REFUSALS.iter().any(|refusal| message.contains(refusal)) { TOKEN_HINT } else { "" };
         return format!("this is a text file, not a log or a backup; it says \"{message}\"{hint}");
@@ -67,6 +73,21 @@ pub(super) fn describe(head: &[u8], len: Option<u64>) -> String {
         "this is no file that raftscope reads".to_owned()
     };
     format!("{what}; {ADVICE}")
+}
+
+/// Recognises the table and the CSV of `raftscope logs` by their headings. Captured notes can precede those.
+fn format_of_listing(head: &[u8]) -> Option<&'static str> {
+    for line in String::from_utf8_lossy(head).lines() {
+        if line.starts_with("LogType,Term,Index,CommandType,") {
+            return Some("CSV");
+        }
+        // A narrow table has no column for the time.
+        let headings = line.split_whitespace().skip_while(|heading| *heading == "Time");
+        if headings.take(3).eq(["Term", "Index", "Command"]) {
+            return Some("a table");
+        }
+    }
+    None
 }
 
 /// Returns the file's text if it is one short line of words. A server sends such an error in place of a backup, and

@@ -78,6 +78,8 @@ use whatif::Altered;
 #[doc(hidden)]
 pub use infer::trial::TrialReader;
 #[doc(hidden)]
+pub use setup::COMPACTED_JSON_ADVICE;
+#[doc(hidden)]
 pub use states::OlderState;
 #[doc(hidden)]
 pub use steps::UncomparedSnapshots;

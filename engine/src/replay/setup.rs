@@ -19,6 +19,12 @@ use crate::evidence::snapshot::Integrity;
 use crate::evidence::{self, Damage, Evidence, EvidenceError, LogType, Scanned};
 use crate::types::Index;
 
+/// The error for a log in JSON that no snapshot precedes ends with this advice. A caller that knows a better remedy can
+/// put it first.
+#[doc(hidden)]
+pub const COMPACTED_JSON_ADVICE: &str = "if a server has compacted this log, give its snapshots folder or a backup \
+                                         with --backup, or start from nothing with --allow-incomplete";
+
 impl ReplaySource {
     /// Brings a replay to its base. Returns `None` for an empty range, which the notes explain.
     #[doc(hidden)]
@@ -226,10 +232,13 @@ fn base_without_state(
     let text = format!("{path}: the log begins at index {first}, and no snapshot has the state before that entry");
     if !plan.from_nothing {
         let advice = match evidence.log.facts().json {
-            Some(_) => "if a server has compacted this log, give its snapshots folder or a backup with --backup",
-            None => "copy the server's snapshots folder as well, give a backup with --backup FILE",
+            Some(_) => COMPACTED_JSON_ADVICE,
+            None => {
+                "copy the server's snapshots folder as well, give a backup with --backup FILE, or start from nothing \
+                 with --allow-incomplete"
+            }
         };
-        return Err(Error::OutOfEvidence(format!("{text}; {advice}, or start from nothing with --allow-incomplete")));
+        return Err(Error::OutOfEvidence(format!("{text}; {advice}")));
     }
     notes.warn(format!("{text}; the replay starts from nothing, so counts and statuses may be wrong"));
     Ok(Base::Nothing(first.prev()))

@@ -54,8 +54,6 @@ enum Content {
 pub struct InputOptions {
     /// Entries that are carved from the files take the place of those that the log has lost.
     pub salvage: bool,
-    /// The user accepts that a part of the evidence is missing.
-    pub allow_incomplete: bool,
     /// These backups, or folders of backups, give the replay more states to start from.
     pub backups: Vec<PathBuf>,
     /// The entries that are not proven to be committed are left out.
@@ -73,7 +71,6 @@ impl Default for InputOptions {
     fn default() -> Self {
         InputOptions {
             salvage: false,
-            allow_incomplete: false,
             backups: Vec::new(),
             committed_only: false,
             append: Vec::new(),
@@ -216,7 +213,7 @@ impl OpenedInput {
         notes: impl Notes,
     ) -> Result<Option<Replay>, Error> {
         let Some(mut replay) = self.source.start(plan, start, notes)? else { return Ok(None) };
-        replay.suggests_salvage = !self.options.salvage || self.options.allow_incomplete;
+        replay.suggests_salvage = !self.options.salvage;
         Ok(Some(replay))
     }
 }

@@ -59,6 +59,12 @@ pub fn explain_failure(error: CommandError, arguments: &Arguments, program: &Com
     if let Some(refusal) = files::correct_filter(line, program) {
         return refusal;
     }
+    // `diff` takes a range such as `1608..1609` for a path or a job, or counts too few operands.
+    if (matches!(error.cause, Error::Usage(_)) || error.mistake.is_some())
+        && let Some(refusal) = files::correct_range(line, program)
+    {
+        return refusal;
+    }
     let Some(mistake) = error.mistake.clone() else { return error };
     if let Some(corrected) = files::correct_operand(&error, &mistake, line, program) {
         return corrected;
@@ -77,6 +83,9 @@ pub fn explain_failure(error: CommandError, arguments: &Arguments, program: &Com
 /// Returns a better error for a line that cannot be parsed, if a correction is known.
 fn correct_usage(line: &TypedLine, program: &Command) -> Option<CommandError> {
     if let Some(error) = files::correct_command(line, program) {
+        return Some(error);
+    }
+    if let Some(error) = files::correct_range(line, program) {
         return Some(error);
     }
     if !is_about_cluster(line) {

@@ -85,7 +85,6 @@ impl ReplayFlags {
         }
         Ok(InputOptions {
             salvage: self.salvage,
-            allow_incomplete: self.allow_incomplete,
             backups: self.backups.paths.clone(),
             committed_only: self.committed_only,
             append: self.appended.append.clone(),

@@ -17,14 +17,16 @@ pub struct ExcerptFlag {
     _is_set: bool,
 }
 
+/// The options that cannot go with `--ignore-gaps`, each with the reason.
+const CONFLICTS: [(OptionId, &str); 4] = [
+    (OptionId::Backup, "an excerpt is replayed without a snapshot or a backup"),
+    (OptionId::Follow, "only a server's own log can be followed"),
+    (OptionId::Salvage, "only a server's own log can be salvaged"),
+    (OptionId::CommittedOnly, "an excerpt cannot show which entries were committed"),
+];
+
 /// Refuses the options that cannot go with `--ignore-gaps`.
 pub(super) fn check_conflicts(invocation: &Invocation) -> Result<(), CommandError> {
-    const CONFLICTS: [(OptionId, &str); 4] = [
-        (OptionId::Backup, "an excerpt is replayed without a snapshot or a backup"),
-        (OptionId::Follow, "only a server's own log can be followed"),
-        (OptionId::Salvage, "only a server's own log can be salvaged"),
-        (OptionId::CommittedOnly, "an excerpt cannot show which entries were committed"),
-    ];
     for (other, reason) in CONFLICTS {
         if invocation.has(OptionId::IgnoreGaps) && invocation.has(other) {
             return Err(CommandError::usage(format!("--ignore-gaps and {other} exclude each other: {reason}")));
@@ -38,11 +40,20 @@ pub(super) fn advice_on_gaps(path: &Path, invocation: &Invocation) -> Option<Str
     if invocation.has(OptionId::IgnoreGaps) {
         return None;
     }
-    let mut advice = String::new();
-    let beside = path.with_file_name("snapshots");
-    if path.is_file() && beside.is_dir() && !invocation.has(OptionId::Backup) {
-        advice = format!("to use the snapshots beside the log, add `--backup {}`; ", quote(&beside.to_string_lossy()));
+    let conflicts = CONFLICTS.iter().filter(|(option, _)| invocation.has(*option));
+    let conflicts: Vec<_> = conflicts.map(|(option, _)| option.to_string()).collect();
+    let remedy = if !invocation.command.reads_excerpt {
+        format!("run `raftscope audit --ignore-gaps {}`", quote(&path.to_string_lossy()))
+    } else if conflicts.is_empty() {
+        "add --ignore-gaps".to_owned()
+    } else {
+        format!("use --ignore-gaps in place of {}", conflicts.join(" and "))
+    };
+    let mut advice = format!("if you filtered this log or wrote it by hand, {remedy}");
+    let snapshots = path.with_file_name("snapshots");
+    if path.is_file() && snapshots.is_dir() && !invocation.has(OptionId::Backup) {
+        advice +=
+            &format!("; to use the snapshots beside the log, add `--backup {}`", quote(&snapshots.to_string_lossy()));
     }
-    let remedy = if invocation.command.reads_excerpt { "add" } else { "give it to `raftscope audit` with" };
-    Some(format!("{advice}if you filtered this log or wrote it by hand, {remedy} --ignore-gaps"))
+    Some(advice)
 }

@@ -29,7 +29,7 @@ use raftscope::evidence::Evidence;
 use raftscope::evidence::salvage::Carver;
 use raftscope::ledger::LedgerFile;
 use raftscope::query::compare::ServerLog;
-use raftscope::replay::{self, Lookback, Purpose, Replay, StartOptions};
+use raftscope::replay::{self, COMPACTED_JSON_ADVICE, Lookback, Purpose, Replay, StartOptions};
 pub use raftscope::run::input::is_log_or_ledger;
 use raftscope::run::input::{self, EvidenceChecks, IdentityChecks, Input, OpenedInput};
 
@@ -213,18 +213,30 @@ impl EvidenceSource {
 
     /// Adds the advice for a JSON log with gaps to the error of starting its replay, or else gives it as a warning.
     pub fn advise_on_gaps<T>(&self, started: Result<T, CommandError>, reporter: &Reporter) -> Result<T, CommandError> {
+        let value = started.map_err(|error| self.with_advice_on_gaps(error))?;
+        if let Some(advice) = self.advice_on_gaps() {
+            reporter.warn_always(&format!("the log lacks entries; {advice}"));
+        }
+        Ok(value)
+    }
+
+    /// Adds the advice for a JSON log with gaps to an error that those gaps can have caused.
+    pub fn with_advice_on_gaps(&self, error: CommandError) -> CommandError {
+        let (Error::OutOfEvidence(message), Some(advice)) = (&error.cause, self.advice_on_gaps()) else { return error };
+        // `--ignore-gaps` must come before `--allow-incomplete`, with which an excerpt seems to have no fault.
+        match message.strip_suffix(COMPACTED_JSON_ADVICE) {
+            Some(reason) => CommandError::out_of_evidence(reason.trim_end_matches("; "))
+                .with_hint(advice)
+                .with_hint(COMPACTED_JSON_ADVICE),
+            None => error.with_hint(advice),
+        }
+    }
+
+    fn advice_on_gaps(&self) -> Option<String> {
         if self.lacks_json_entries.get() != Some(&true) {
-            return started;
+            return None;
         }
-        let Some(advice) = json_log::advice_on_gaps(self.path(), &self.invocation) else { return started };
-        match started {
-            Err(error) if matches!(error.cause, Error::OutOfEvidence(_)) => Err(error.with_hint(advice)),
-            Err(error) => Err(error),
-            Ok(value) => {
-                reporter.warn_always(&format!("the log lacks entries; {advice}"));
-                Ok(value)
-            }
-        }
+        json_log::advice_on_gaps(self.path(), &self.invocation)
     }
 
     /// Opens the evidence and alters it, for a command that has to look at the log before it can plan a replay.

@@ -7,17 +7,18 @@
 mod child;
 
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use raftscope::cluster::words::times;
 use raftscope::entry::redact::Redactor;
 use raftscope::replay::clock::EntryTime;
-use raftscope::replay::range::Range;
+use raftscope::replay::range::{LogMoment, Range};
 use raftscope::replay::{Purpose, Replay, StartOptions};
 use raftscope::run::replaying;
 use raftscope::types::Index;
 
+use crate::cli::args::ask::is_spelled_as_path;
 use crate::cli::args::flags::TypeNames;
 use crate::cli::args::invocation::Invocation;
 use crate::cli::args::operands;
@@ -64,11 +65,12 @@ pub struct AtCommand {
 }
 
 impl AtCommand {
-    pub fn run(self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
+    pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         if self.operands.len() > 2 {
             let text = "at takes one MOMENT and one PATH; quote a time with spaces, and put -- before the command";
             return Err(CommandError::usage(text));
         }
+        put_moment_first(&mut self.operands);
         let ([moment], path) = operands::split("at", &self.operands, ["MOMENT"])?;
         let moment = operands::moment("at", "MOMENT", &moment)?;
         let range = Range { since: None, until: Some(moment) };
@@ -84,7 +86,8 @@ impl AtCommand {
         }
         let plan = self.replay.plan(&Selection::within(range, &self.types.0), Purpose::State)?;
         let mut replay = opened
-            .start_replay(&plan, StartOptions::default(), reporter)?
+            .start_replay(&plan, StartOptions::default(), reporter)
+            .map_err(|error| source.with_advice_on_gaps(error.into()))?
             .ok_or_else(|| CommandError::out_of_evidence("the log is empty"))?;
         partial::note_missing_tables(replay.state(), reporter);
         replaying::run(&mut replay, &mut [], reporter)?;
@@ -110,6 +113,18 @@ impl AtCommand {
                 std::process::exit(code)
             }
         })
+    }
+}
+
+/// Turns `PATH MOMENT` into `MOMENT PATH`. Text that is a moment stays one, even if a file has that name.
+fn put_moment_first(operands: &mut [PathBuf]) {
+    let is_moment = |operand: &Path| operand.to_string_lossy().parse::<LogMoment>().is_ok();
+    if let [path, moment] = operands
+        && !is_moment(path)
+        && is_moment(moment)
+        && (path.exists() || is_spelled_as_path(path))
+    {
+        std::mem::swap(path, moment);
     }
 }
 

@@ -192,8 +192,9 @@ impl DiffCommand {
         );
         let open = |rules, reporter| {
             let plan = self.replay.plan_with_rules(&self.selection, Purpose::History, rules);
-            let replay =
-                source.open(&self.selection.types, reporter)?.start_replay(&plan, StartOptions::default(), reporter)?;
+            let opened = source.open(&self.selection.types, reporter)?;
+            let started = opened.start_replay(&plan, StartOptions::default(), reporter);
+            let replay = started.map_err(|error| source.with_advice_on_gaps(error.into()))?;
             replay.ok_or_else(|| CommandError::out_of_evidence("there are no entries to compare"))
         };
         let [a, b] = self.replay.rules[..] else { return Err(CommandError::internal("two rule books")) };
@@ -218,7 +219,8 @@ impl DiffCommand {
         Ok(source.exit(if parting.first.is_some() { Verdict::Findings } else { evidence_verdict }))
     }
 
-    /// Prints the entry at which two sets of rules first lead to different states, and the fields that differ at the end.
+    /// Prints the entry at which two sets of rules first lead to different states, and the fields that differ at the
+    /// end.
     fn print_parting(
         &self,
         parting: &Parting,

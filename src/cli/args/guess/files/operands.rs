@@ -4,7 +4,8 @@ use std::path::Path;
 
 use clap::Command;
 
-use super::options::{COMMANDS_WITH_OWN_OPERANDS, option_for_moment};
+use super::diff;
+use super::options::{COMMANDS_WITH_OWN_OPERANDS, RANGE_OPTIONS, option_for_moment};
 use super::suggestion::{advice, lacks_evidence};
 use crate::cli::args::ask::is_misplaced_option;
 use crate::cli::args::guess::can_be_name;
@@ -33,6 +34,9 @@ pub fn correct_operand(
         Mistake::NotEvidence { path } if is_misplaced(path) => {
             (format!("{path}: no such file or directory"), with_options(line, program)?)
         }
+        Mistake::NotEvidence { path } if diff::is_diff(&line) => {
+            (format!("{path}: no such file or directory"), diff::as_history(path, &line, program)?)
+        }
         _ => return None,
     };
     Some(CommandError::usage(message).with_hint(hint))
@@ -40,7 +44,6 @@ pub fn correct_operand(
 
 /// Turns a question about counts into one for `timeline`, which can answer it from a ledger.
 fn as_timeline(mut line: TypedLine, program: &Command) -> Option<String> {
-    const RANGE_OPTIONS: [&str; 4] = ["since", "until", "from-index", "last-index"];
     let command = line.command.replace("timeline".to_owned())?;
     for option in std::mem::take(&mut line.options) {
         let value = option.value.as_deref().unwrap_or_default();

@@ -9,6 +9,9 @@ use crate::cli::args::guess::{can_be_name, words};
 use crate::cli::args::line::{TypedLine, TypedOption, declared};
 use crate::cli::error::CommandError;
 
+/// These options select a range of the log.
+pub(super) const RANGE_OPTIONS: [&str; 4] = ["since", "until", "from-index", "last-index"];
+
 /// These commands list what happened at each entry. The others answer for the moment at which their range ends.
 const LISTING_COMMANDS: [&str; 3] = ["logs", "timeline", "history"];
 
