@@ -1,5 +1,7 @@
 //! The specifications in a ledger.
 
+use std::collections::BTreeSet;
+
 use rusqlite::{OptionalExtension, Row, params};
 
 use super::events::entry_time;
@@ -54,6 +56,17 @@ impl LedgerFile {
     /// The wanted version of a job, or the newest, right after the entry `until`. `None` if the ledger does not have it.
     pub fn spec(&self, key: &JobKey, version: Option<u64>, until: Index) -> Result<Option<JobSpec>, LedgerError> {
         self.read(|_| self.read_spec(key, version, until))
+    }
+
+    /// Returns the numbers of the versions that [`LedgerFile::spec`] can give right after the entry `until`.
+    #[doc(hidden)]
+    pub fn spec_versions(&self, key: &JobKey, until: Index) -> Result<BTreeSet<u64>, LedgerError> {
+        self.read(|conn| {
+            let sql = "SELECT DISTINCT version FROM spec WHERE namespace = ? AND job = ? AND idx <= ?";
+            let versions = conn.rows(sql, params![key.namespace, key.id, int(until.0)], |row| row.get::<_, i64>(0))?;
+            // A version whose number is unknown is stored as -1.
+            Ok(versions.into_iter().filter_map(|version| u64::try_from(version).ok()).collect())
+        })
     }
 
     /// The unproven entry that gave a job its specification at `until`, or removed the job.

@@ -1,11 +1,13 @@
 //! The `spec` command prints a job's specification, ready to be submitted again.
 //!
 //! `spec/all.rs` implements `--all`, which writes every job into a folder. `spec/tags.rs` finds the version of a job
-//! that has a given tag.
+//! that has a given tag, and `spec/versions.rs` lists the versions that exist.
 
 mod all;
 mod tags;
+mod versions;
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
@@ -176,16 +178,18 @@ impl SpecCommand {
         if let Some(tag) = tag {
             self.version = Some(tags.version(&tag)?);
         }
-        let mut found = keeper.find(self.version, until, &LogBodies::of(&replay.evidence))?;
+        let mut found = keeper.search(self.version, until, &LogBodies::of(&replay.evidence))?;
         if found.is_none() {
             found = in_older_snapshot(&key, self.version, &replay)?;
         }
+        let mut other_versions = BTreeSet::new();
         if found.is_none() {
             partial::require_tables(replay.state(), &[TableName::JobVersions], "spec")?;
+            other_versions = keeper.versions(until, &replay)?;
         }
         let is_current = replay.state().coverage().is_none_or(|coverage| coverage.stale.is_none());
         let evidence_verdict = verdict::with_checked_tables(replay, is_current, reporter);
-        let found = found.ok_or_else(|| self.not_found(&key))?;
+        let found = found.ok_or_else(|| self.not_found(&key, &other_versions))?;
         let version = found.version.is_some().then_some(found.spec.version);
         self.print(&key, &found.spec, version, source, reporter)?;
         for caveat in &found.caveats {
@@ -222,7 +226,9 @@ impl SpecCommand {
         let (_, mut until) = span.entries.unwrap_or_default();
         // With --committed-only, step back until the specification comes from a committed entry.
         let (spec, unproven) = loop {
-            let spec = ledger.spec(&key, self.version, until)?.ok_or_else(|| missing(self.not_found(&key)))?;
+            let Some(spec) = ledger.spec(&key, self.version, until)? else {
+                return Err(missing(self.not_found(&key, &ledger.spec_versions(&key, until)?)));
+            };
             match ledger.unproven_spec(&key, &spec, until)? {
                 Some(at) if self.replay.committed_only => until = at.prev(),
                 unproven => break (spec, unproven),
@@ -247,10 +253,14 @@ impl SpecCommand {
         Ok(evidence_verdict)
     }
 
-    fn not_found(&self, key: &JobKey) -> CommandError {
+    fn not_found(&self, key: &JobKey, other_versions: &BTreeSet<u64>) -> CommandError {
         let what = self.version.map_or("specification".to_owned(), |n| format!("version {n}"));
         let when = self.until.map(|until| format!(" as of {until}")).unwrap_or_default();
-        CommandError::usage(format!("there is no {what} of job {key} here{when}"))
+        let error = CommandError::usage(format!("there is no {what} of job {key} here{when}"));
+        match versions::hint(other_versions) {
+            Some(hint) if self.version.is_some() => error.with_hint(hint),
+            _ => error,
+        }
     }
 
     fn print(

@@ -23,6 +23,8 @@ pub(crate) use past::JobVersionHistory;
 #[doc(hidden)]
 pub use unproven::UnprovenEntries;
 
+use std::collections::BTreeSet;
+
 use crate::error::Error;
 use crate::evidence::Record;
 use crate::fsm::state::State;
@@ -116,16 +118,38 @@ impl SpecKeeper {
         until: Option<Index>,
         bodies: &dyn Bodies,
     ) -> Result<Option<FoundSpec>, RowError> {
+        self.search(version, until, bodies)
+    }
+
+    /// Does what [`SpecKeeper::find`] does, but leaves the keeper for further questions.
+    #[doc(hidden)]
+    pub fn search(
+        &mut self,
+        version: Option<u64>,
+        until: Option<Index>,
+        bodies: &dyn Bodies,
+    ) -> Result<Option<FoundSpec>, RowError> {
         self.pasts.find(&self.key, version, until, bodies)
+    }
+
+    /// Returns the numbers of the versions that [`SpecKeeper::find`] or [`in_older_snapshot`] can give.
+    #[doc(hidden)]
+    pub fn versions(&mut self, until: Option<Index>, replay: &Replay) -> Result<BTreeSet<u64>, Error> {
+        let bodies = LogBodies::of(&replay.evidence);
+        let mut versions = self.pasts.versions(&self.key, until, &bodies);
+        let first = first_replayed(replay);
+        for &index in replay.holdings.snapshots.iter().filter(|index| **index < first) {
+            versions.extend(history_in_snapshot(&self.key, index, replay)?.versions(&self.key, None, &bodies));
+        }
+        Ok(versions)
     }
 }
 
 /// Looks for a job in the snapshots that are older than the log's first entry, and which no replay reads.
 pub fn in_older_snapshot(key: &JobKey, version: Option<u64>, replay: &Replay) -> Result<Option<FoundSpec>, Error> {
-    let first = replay.holdings.bounds.map_or(replay.base.index(), |(first, _)| first.min(replay.base.index()));
+    let first = first_replayed(replay);
     for &index in replay.holdings.snapshots.iter().rev().filter(|index| **index < first) {
-        let mut pasts = JobVersionHistory::default();
-        pasts.keep_stored(key, replay.again(Some(index))?.0.state());
+        let mut pasts = history_in_snapshot(key, index, replay)?;
         if let Some(mut found) = pasts.find(key, version, None, &LogBodies::of(&replay.evidence))? {
             if version.is_none() {
                 found.caveats.push(SpecCaveat::BeforeGap(first.prev()));
@@ -134,6 +158,17 @@ pub fn in_older_snapshot(key: &JobKey, version: Option<u64>, replay: &Replay) ->
         }
     }
     Ok(None)
+}
+
+/// Returns the index of the log's first entry, or that of the replay's base if it is older.
+fn first_replayed(replay: &Replay) -> Index {
+    replay.holdings.bounds.map_or(replay.base.index(), |(first, _)| first.min(replay.base.index()))
+}
+
+fn history_in_snapshot(key: &JobKey, index: Index, replay: &Replay) -> Result<JobVersionHistory, Error> {
+    let mut history = JobVersionHistory::default();
+    history.keep_stored(key, replay.again(Some(index))?.0.state());
+    Ok(history)
 }
 
 impl Subscriber for SpecKeeper {

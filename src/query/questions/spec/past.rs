@@ -1,7 +1,7 @@
 //! Collects the versions of jobs from states, and from entries that have no state. The versions are grouped into
 //! *lives*, each of which lasts from a registration to a purge, a restore or a gap in the log.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::life::{EndKind, JobContent, Life, LifeEnd, Preserved, Revision};
 use super::{FoundSpec, SpecCaveat};
@@ -167,6 +167,24 @@ impl JobVersionHistory {
             return Ok(Some(found));
         }
         Ok(None)
+    }
+
+    /// Returns the numbers of the versions that `find` can give as of the entry `until`.
+    pub(super) fn versions(&mut self, key: &JobKey, until: Option<Index>, bodies: &dyn Bodies) -> BTreeSet<u64> {
+        let is_in_range = |index: Index| until.is_none_or(|until| index <= until);
+        let mut versions = BTreeSet::new();
+        for life in self.lives.get_mut(key).into_iter().flatten().filter(|life| is_in_range(life.seen_from)) {
+            life.number();
+            for (at, revision) in life.revisions.iter().enumerate() {
+                if let Some(version) = revision.version
+                    && is_in_range(revision.index)
+                    && matches!(life.spec(at, bodies), Ok(Some(_)))
+                {
+                    versions.insert(version);
+                }
+            }
+        }
+        versions
     }
 
     /// Returns the job's present life, and starts a new one if the last has ended.
