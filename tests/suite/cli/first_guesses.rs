@@ -80,6 +80,20 @@ fn our_own_table_is_not_a_log() {
 }
 
 #[test]
+fn a_json_log_with_gaps_gets_ignore_gaps_as_its_first_remedy() {
+    let scratch = tempfile::tempdir().unwrap();
+    let excerpt = scratch.path().join("excerpt.ndjson");
+    fs::write(&excerpt, run_line(0, &format!("logs --format ndjson --since 5 {LOG}")).stdout).unwrap();
+    let mut text = String::new();
+    for line in ["audit", "doctor", "history --since 1999-01-01 --until 1999-01-02"] {
+        let mut arguments: Vec<&str> = line.split(' ').collect();
+        arguments.push(excerpt.to_str().unwrap());
+        text += &run(&arguments).to_string();
+    }
+    snapshot!(text);
+}
+
+#[test]
 fn a_retention_in_m_is_refused_because_it_could_mean_months() {
     let scratch = tempfile::tempdir().unwrap();
     let ledger = scratch.path().join("ledger.db");

@@ -105,7 +105,6 @@ fn a_closed_pipe_ends_quietly_with_success() {
 #[test]
 #[ignore = "runs in CI"]
 fn a_full_disk_is_an_error() {
-    use std::path::Path;
     use std::process::Command;
 
     let log = fixture("oracles/healthy");

@@ -184,11 +184,7 @@ impl EvidenceSource {
         // A cluster has no entries before its state.
         let lookback = if is_whole_log && self.is_cluster() { Lookback::States } else { request.lookback };
         let options = StartOptions { lookback, infers_lazily: request.infers_lazily, preview: None };
-        let started = match opened.start_replay(&plan, options, reporter) {
-            // A replay of the whole log needs no state, so a gap is not the reason for its failure.
-            Err(error) if is_whole_log => return Err(error.into()),
-            started => started.map_err(CommandError::from),
-        };
+        let started = opened.start_replay(&plan, options, reporter).map_err(CommandError::from);
 
         let Some(mut replay) = self.advise_on_gaps(started, reporter)? else {
             if is_whole_log && self.is_cluster() {

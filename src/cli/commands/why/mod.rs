@@ -405,7 +405,7 @@ impl Question {
                 let is_misuse = entry.is_err_and(|error| Exit::from(&CommandError::from(error)) == Exit::Failure);
                 Err(if is_misuse { CommandError::usage(text) } else { CommandError::out_of_evidence(text) })
             }
-            _ => Ok(Question::Entry(entry?)),
+            _ => entry.map(Question::Entry).map_err(CommandError::from),
         };
         // A number can also be the prefix of an ID. If an object has that ID, the object wins.
         let can_be_id = what.len() >= SHORT_ID && (entry.is_err() || what.starts_with('0'));

@@ -76,6 +76,10 @@ pub fn correct_options(line: &TypedLine, program: &Command) -> Option<String> {
     }
     let mut redirection = String::new();
     if let Some(file) = output_file {
+        // An address is never repeated, because it can have a password.
+        if file.contains("://") {
+            return None;
+        }
         if !meant.has("format")
             && !meant.has("json")
             && let Some(format) = format_of_file(file, command)
