@@ -17,19 +17,20 @@ use super::line::{TypedLine, TypedOption, declared, misspelt};
 use super::source::{is_log_or_ledger, live};
 use crate::cli::legacy;
 
-/// These commands are newer than `raftscope PATH`, so a released command line can use their names for a log.
+/// These commands were added after `raftscope PATH`, so a script may run `raftscope record` to read a log named
+/// `record`. Such a line still reads that log.
 const NEWER_COMMANDS: [&str; 3] = ["record", "_state", "_logs"];
 
 pub struct Arguments {
-    /// The words for clap, which begin with the program's name.
+    /// The words to pass to clap. The first is the program's name.
     pub words: Vec<OsString>,
-    /// The meaning of the words before `--`. The words after it can be another program's.
+    /// The command, the options and the operands before `--`. The words after it may belong to another program.
     pub line: TypedLine,
     /// The value of the last `--tz`.
     pub zone: Option<String>,
     /// The position of the command in `words`.
     command_position: Option<usize>,
-    /// The first operand as it was typed, because a path need not be text.
+    /// The first operand, exactly as it was typed. `line` holds only UTF-8, and a path need not be valid UTF-8.
     first_operand: Option<PathBuf>,
 }
 
@@ -92,7 +93,7 @@ impl Arguments {
             return;
         }
         self.first_operand.get_or_insert_with(|| word.clone().into());
-        // clap would take `-15m` for options, and `15m` means the same.
+        // clap would read `-15m` as short options. `15m` means the same moment, so the dash is dropped.
         if self.line.command.is_some()
             && let Some(duration) = text.strip_prefix('-')
             && !duration.starts_with('-')
@@ -111,8 +112,12 @@ impl Arguments {
         program.find_subcommand(self.line.command.as_ref()?)
     }
 
-    /// Completes the guesses that have only one meaning. With `--live`, options may come before the command, and
-    /// `raftscope --live` is `raftscope doctor --live`.
+    /// Rewrites the lines that clap would refuse or misread, but that can mean only one thing:
+    ///
+    /// - `_logs` gets `--json`, unless an option chooses the format.
+    /// - With `--live`, the command moves in front of the options, and a missing command becomes `doctor`.
+    /// - `raftscope version` becomes `raftscope --version`.
+    /// - A request for the help or the version loses its `--live`.
     pub fn complete_guesses(&mut self, program: &Command) {
         let is_live = self.line.has("live");
         if let Some(position) = self.command_position {
@@ -153,7 +158,8 @@ impl Arguments {
         self.line.has("version") || self.line.has("V")
     }
 
-    /// Returns true for `raftscope PATH`, and for `raftscope` in a directory that has a log.
+    /// Returns true for `raftscope PATH`, and for `raftscope` in a directory that has a log. A folder that is too large
+    /// to search counts too, so that the user gets the error that lists its logs.
     pub fn asks_front_page(&self) -> bool {
         let asks_about_program = self.line.has("help") || self.line.has("h") || self.asks_version();
         let command_word = self.command_position.and_then(|position| self.words.get(position));
@@ -169,21 +175,22 @@ impl Arguments {
     }
 }
 
-/// Says which word after an option is its value.
+/// The kind of value that an option takes, which decides whether the next word belongs to the option.
 #[derive(Clone, Copy)]
 enum ValueKind {
     /// The option is a switch.
     None,
-    /// The value does not look like an option.
+    /// The next word is the value, unless it looks like an option.
     Plain,
-    /// Only a number is a value, as in `--tail 5`. Nomad's `-tail` is a switch.
+    /// The next word is the value only if it is a number. People type both `--tail 5` and Nomad's switch `-tail`.
     Number,
     /// The value may begin with a dash, as in `--jq -length`.
     Any,
 }
 
 impl ValueKind {
-    /// Also knows the options of other commands and other tools, so that a correction keeps their values.
+    /// Returns the kind of value that the option `name` takes. The option may be misspelt, or belong to another command
+    /// or another tool. Its value must still not be taken for an operand, or the suggested correction would be wrong.
     fn of(name: &str, command: Option<&Command>, program: &Command) -> Self {
         let name = words::counterpart(&words::OPTION_SYNONYMS, name).unwrap_or(name);
         if name == "tail" {
@@ -209,7 +216,7 @@ impl ValueKind {
     }
 
     fn accepts(self, word: &str) -> bool {
-        // An error about an invalid value would repeat a credential.
+        // A credential is never taken as a value, because clap's error about an invalid value would print it.
         if word == "--" || TypedCredential::of(word).is_some() {
             return false;
         }
@@ -222,8 +229,10 @@ impl ValueKind {
     }
 }
 
-/// Gives a second dash to an option in Nomad's style, such as `-last-index=5` or `-json`. No group of short options is
-/// as long, except that `-o` can have its value attached.
+/// Adds a second dash to a long option in Nomad's style, such as `-last-index=5` or `-json`.
+///
+/// A name of four letters or more is too long for a group of short options. A name that begins with `o` is left alone,
+/// because `-ofile` means `-o file`. `legacy::ONE_DASH` lists the long options that these two rules would miss.
 fn with_two_dashes(word: OsString) -> OsString {
     let name = word.to_str().and_then(|text| text.strip_prefix('-')).unwrap_or_default();
     let is_word = name.bytes().take(4).all(|c| c.is_ascii_lowercase() || c == b'-');
@@ -235,9 +244,11 @@ fn with_two_dashes(word: OsString) -> OsString {
 /// The characters that people put between the name of a credential and its value.
 const SEPARATORS: [char; 3] = ['=', ':', ' '];
 
-/// A word such as `-token`, `-token:SECRET` or `NOMAD_TOKEN=SECRET`.
+/// An argument that names a credential, such as `-token`, `-token:SECRET` or `NOMAD_TOKEN=SECRET`.
 struct TypedCredential {
+    /// The environment variable in which the credential belongs.
     variable: &'static str,
+    /// True if the secret is in the same word. Otherwise it may be the next word.
     has_value: bool,
 }
 
@@ -245,7 +256,7 @@ impl TypedCredential {
     fn of(word: &str) -> Option<Self> {
         let (name, value) = match word.strip_prefix('-') {
             Some(option) => option.split_once(SEPARATORS).unwrap_or((option, "")),
-            // The operand `token:ci` is the name of a token.
+            // Without a dash, only `=` marks a credential, because an operand such as `token:ci` names an ACL token.
             None => word.split_once('=')?,
         };
         let is_typed = |known: &str| known.eq_ignore_ascii_case(name.trim_start_matches('-'));
