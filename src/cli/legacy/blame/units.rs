@@ -113,8 +113,8 @@ impl ParentAccounts {
         row.before.is_none() || row.after.is_none() || (is_reconcile && units.any(|unit| unit.change < 0))
     }
 
-    /// Rebuilds the accounts if they differ from the stored counters, and attributes every unit to the entry `at`. Each
-    /// existing child of the right status gets one unit.
+    /// Rebuilds the accounts if they differ from the stored counters, and attributes every unit to the entry `at`. The
+    /// units go to the existing children of the right status, and no child gets more than one.
     fn match_stored_counters(&mut self, parent: &JobKey, state: &State, at: &EntryRef) {
         let stored = state.summary(parent).and_then(|summary| summary.children).unwrap_or_default().as_array();
         if self.0.each_ref().map(|account| account.sum) == stored {
