@@ -61,7 +61,8 @@ pub(super) struct Candidate {
 
 impl Candidate {
     fn recognise(loose: LooseFile) -> Option<Self> {
-        let head = parcel::peek(&loose.file.open().ok()?, HEAD).ok()?;
+        let file = loose.file.open().ok()?;
+        let head = parcel::peek(&file, HEAD).ok()?;
         let kind = match parcel::packing(&head) {
             Some(_) => match backup_in(head) {
                 Some(backup) if Product::of_snapshot(&backup).is_some_and(Product::is_foreign) => {
@@ -73,6 +74,8 @@ impl Candidate {
             None if meta::has_magic(&head) => FileKind::CompressedBolt,
             None if print::start_in(&head).is_some() => FileKind::Print,
             None if json::begins_with_entries(&head) => FileKind::JsonLog,
+            // A compressed file that is damaged near its beginning shows nothing, and may be an archive.
+            None if head.is_empty() && parcel::packing(&file.read_up_to(0, HEAD).ok()?).is_some() => FileKind::Archive,
             None => return None,
         };
         Some(Candidate { kind, loose, backup: None })

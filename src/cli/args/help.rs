@@ -42,6 +42,8 @@ const MAIN_OPTIONS: &[(&str, &str)] = &[
     ("info", "types salvage tz format"),
     ("compare", "rules allow-incomplete format"),
     ("export", "output cluster server until"),
+    ("watch", "interval filter baseline format"),
+    ("blame", "until filter format"),
 ];
 
 /// The headings of the options that commands share, each with their long names in order. Any other option belongs to

@@ -37,6 +37,7 @@ pub fn check_recordable(evidence: &Evidence) -> Result<(), Error> {
     Err(Error::Usage(format!("{path}: a ledger needs every table, and this is a {source}; give a log or a backup")))
 }
 
+/// Returns the subscribers of an audited replay: the audit, and then the recorder if there is a ledger.
 pub fn subscribers<'s>(
     audit: &'s mut Audit<'_>,
     recorder: Option<&'s mut Recorder<'_>>,

@@ -39,7 +39,8 @@ use crate::run::input::{Input, InputOptions};
 use crate::run::replaying;
 use unfiltered::UnfilteredAudit;
 
-/// Audits a server's data directory, a copy of its log, a backup or a ledger, as `raftscope audit PATH` does.
+/// Audits a server's data directory, a copy of its log, a backup or a ledger. It finds the faults that
+/// `raftscope audit PATH` prints, but gives none of that command's warnings.
 pub fn audit_path(path: impl AsRef<Path>) -> Result<AuditAnswer, Error> {
     let path = path.as_ref();
     let everything = Filter::default();
@@ -93,7 +94,8 @@ pub(crate) fn audit_all_jobs(
     let evidence = replay.evidence.clone();
     let bodies = LogBodies::of(&evidence);
     let mut auditor = Auditor::start(*request, replay, &bodies, request.open_ledger(replay)?)?;
-    // A lazy inference tries the likeliest rules on the first entries, and the auditor sees those entries too.
+    // A lazy inference already replays the entries up to the next snapshot, which can be all of them, with the likeliest
+    // rules. If those rules prove wrong, the auditor starts over. The next step replays whatever remains.
     replay.settle_rules(replay.range.1, &mut auditor, &mut notes)?;
     replaying::run(replay, &mut auditor.subscribers(companions), &mut notes)?;
     auditor.finish(replay, notes)

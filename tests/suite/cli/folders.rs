@@ -160,6 +160,13 @@ fn a_backup_names_an_archive_that_cannot_be_read() {
 }
 
 #[test]
+fn a_backup_names_a_compressed_file_that_is_cut_off() {
+    let folder = Folder::with(&[("backup.snap", BACKUP)]);
+    folder.write("raft.tar.xz", &fs::read(fixture("servers/restored_fault/raft.tar.xz")).unwrap()[..200]);
+    snapshot!(folder.choice());
+}
+
+#[test]
 fn an_unpacked_log_is_read_and_names_a_newer_backup() {
     let folder = Folder::with(&[("backup.snap", BACKUP_AT_95)]);
     unpack_into(fixture(LOG_TO_91), folder.path(""));

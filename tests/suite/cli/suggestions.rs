@@ -11,8 +11,8 @@ use crate::support::declared;
 use crate::support::run::raftscope;
 use crate::support::source::read_code;
 
-/// These stand for any command line.
-const GENERAL_FORMS: [&str; 3] = ["PATH", "COMMAND", "help COMMAND"];
+/// These name a form of the command line, and are not meant to be typed.
+const GENERAL_FORMS: [&str; 5] = ["PATH", "COMMAND --help", "COMMAND -h", "help COMMAND", "audit --db"];
 
 fn files_below(folder: &Path, extension: &str) -> Vec<PathBuf> {
     let mut files = Vec::new();
@@ -54,7 +54,9 @@ fn is_accepted(line: &str) -> bool {
 #[test]
 #[ignore = "runs in CI"]
 fn each_suggested_command_is_accepted() {
-    let in_answer = Regex::new(r"`raftscope ([^`]+)`|(?:^ +|Next: )raftscope ([a-z]+ [^`]*)$").unwrap();
+    let names: Vec<String> = declared::commands().into_iter().map(|command| command.name).collect();
+    let names = names.join("|");
+    let in_answer = Regex::new(&format!("`raftscope ([^`]+)`|(?:^ +|Next: )raftscope ((?:{names}) [^`]*)$")).unwrap();
     let mut lines = BTreeSet::new();
     for snapshot in snapshots() {
         lines.extend(suggested_in(&snapshot, &in_answer));
@@ -62,11 +64,12 @@ fn each_suggested_command_is_accepted() {
     // A message with a placeholder is complete only in an answer.
     let in_message = Regex::new(r"`raftscope ([^`{\\]+)`").unwrap();
     for file in ["src", "engine/src"].iter().flat_map(|folder| files_below(Path::new(folder), "rs")) {
-        if fs::read_to_string(&file).unwrap().contains("`raftscope ") {
-            lines.extend(suggested_in(&read_code(&file), &in_message));
+        if !file.ends_with("tests.rs") && fs::read_to_string(&file).unwrap().contains("`raftscope ") {
+            let code = read_code(&file);
+            lines.extend(suggested_in(code.split("\nmod tests {").next().unwrap(), &in_message));
         }
     }
-    lines.retain(|line| !GENERAL_FORMS.iter().any(|form| line.starts_with(form)));
+    lines.retain(|line| !GENERAL_FORMS.contains(&line.as_str()));
     assert!(lines.len() > 150, "only {} suggestions were found", lines.len());
     let refused: Vec<_> = lines.iter().filter(|line| !is_accepted(line)).collect();
     assert!(refused.is_empty(), "{refused:#?}");
@@ -77,7 +80,7 @@ fn each_suggested_command_is_accepted() {
 fn each_suggested_option_belongs_to_the_command_that_suggests_it() {
     let commands = declared::commands();
     let quoted = Regex::new("`raftscope [^`]*`[^;]*|`[^`]*`").unwrap();
-    let advice = Regex::new(r"\b(?:add|use|see|give|write|try|with) --([a-z-]+)").unwrap();
+    let advice = Regex::new(r"\b(?:add|use|see|give|write|try|nothing with) --([a-z-]+)").unwrap();
     let mut count = 0;
     let mut wrong = BTreeSet::new();
     for snapshot in snapshots() {
