@@ -320,7 +320,7 @@ fn made(edit: impl FnOnce(&mut Vec<Entry>, &mut Transaction)) -> (tempfile::Temp
     let mut entries = History::new(Plot::default()).take(120).collect();
     let mut transaction = Transaction::default();
     edit(&mut entries, &mut transaction);
-    for entry in entries.iter() {
+    for entry in &entries {
         put(&mut transaction, entry);
     }
     Db::create(&path, Layout::default()).unwrap().commit(transaction).unwrap();
@@ -338,7 +338,7 @@ fn where_a_fault_could_hide_the_verdict_is_inconclusive() {
         (
             "term_regression",
             made(|entries, _| {
-                for entry in entries[70..].iter_mut() {
+                for entry in &mut entries[70..] {
                     entry.term = 1;
                 }
             }),

@@ -85,16 +85,16 @@ fn prints_each_new_finding_once(command: &[&str]) {
     let following = Following::with(command, &path);
     let append = |entries: &[Entry]| {
         let mut transaction = Transaction::default();
-        for entry in entries.iter() {
+        for entry in entries {
             put(&mut transaction, entry);
         }
         Db::open(&path).unwrap().commit(transaction).unwrap();
     };
-    append(&history.by_ref().take(200).into_iter().collect::<Vec<_>>());
+    append(&history.by_ref().take(200).collect::<Vec<_>>());
     let mut findings: Vec<Value> = vec![following.next()];
 
     // The last entry cannot be decoded, so its finding shows that the follower has read the whole log.
-    let mut entries: Vec<_> = history.by_ref().take(200).into_iter().collect();
+    let mut entries: Vec<_> = history.by_ref().take(200).collect();
     let last = entries.last_mut().unwrap();
     last.kind = LogType::Command;
     last.data = Vec::new();

@@ -92,8 +92,7 @@ fn a_restored_state_does_not_continue_a_fault_that_a_reconcile_replaced() {
     let log = RecordedLog::open("reports/parent-counts-skip-restore/raft.tar.xz").part(|index| index >= 13, &[33]);
     let audit = report(1, &[path(&log)]);
     let faults = audit["faults"].as_array().unwrap().iter();
-    let outline: Value =
-        faults.map(|fault| json!([fault["since"]["index"], fault["unknown_from"]])).into_iter().collect();
+    let outline: Value = faults.map(|fault| json!([fault["since"]["index"], fault["unknown_from"]])).collect();
     assert_eq!(outline, json!([[33, null], [22, 25]]));
 }
 

@@ -118,7 +118,7 @@ fn name_the_planted(mechanism: Mechanism, rule: Rule, versions: &[&str]) {
             if cause.rule == rule && cause.at.index == guilty {
                 is_named = true;
             } else {
-                assert_eq!(cause.rule, Rule::Unexplained, "a wrong accusation; {}", label())
+                assert_eq!(cause.rule, Rule::Unexplained, "a wrong accusation; {}", label());
             }
             if mechanism != Mechanism::ReconcileMergedNamespaces {
                 let parent = (finding.namespace.as_deref().unwrap(), finding.parent.as_deref().unwrap());

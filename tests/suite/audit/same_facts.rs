@@ -105,7 +105,7 @@ fn an_entry_that_turns_the_sign_of_an_error_is_a_cause() {
     let answer = report(1, &[&fixture(TURNED)]);
     let causes = answer["faults"][0]["causes"].as_array().unwrap().iter();
     assert_eq!(
-        causes.map(|cause| json!([cause["index"], cause["rule"]])).into_iter().collect::<Vec<_>>(),
+        causes.map(|cause| json!([cause["index"], cause["rule"]])).collect::<Vec<_>>(),
         [json!([25, "parent_recreated"]), json!([28, "reconcile_merged_namespaces"])]
     );
 }

@@ -93,7 +93,7 @@ fn log(count: usize) -> (Vec<u8>, Vec<Entry>) {
     let mut db = Db::create(&path, Layout::default()).unwrap();
     for chunk in entries.chunks(50) {
         let mut transaction = Transaction::default();
-        for entry in chunk.iter() {
+        for entry in chunk {
             put(&mut transaction, entry);
         }
         db.commit(transaction).unwrap();
@@ -184,7 +184,7 @@ fn with_a_cut_body() -> (TempDir, PathBuf, u64) {
     let cut = cut.index;
     let mut db = Db::create(&path, Layout::default()).unwrap();
     let mut transaction = Transaction::default();
-    for entry in entries.iter() {
+    for entry in &entries {
         put(&mut transaction, entry);
     }
     db.commit(transaction).unwrap();

@@ -108,7 +108,7 @@ fn a_tail_of_another_term_is_one_divergence_and_refuted_by_a_majority() {
     }
     // The others went on under a new leader; the old one kept what nobody else has.
     let old = write(dir.path(), "old.db", &all[..1_100], term);
-    for entry in all[1_000..].iter_mut() {
+    for entry in &mut all[1_000..] {
         entry.term = term + 1;
     }
     let first = all[1_000].index;
@@ -134,7 +134,7 @@ fn a_majority_of_an_older_term_is_no_proof_while_a_later_one_may_win() {
     let term = all[299].term;
     let a = write(dir.path(), "a.db", &all, term + 1);
     let b = write(dir.path(), "b.db", &all[..290], term + 1);
-    for entry in all[250..].iter_mut() {
+    for entry in &mut all[250..] {
         entry.term = term + 1;
     }
     let later = write(dir.path(), "later.db", &all[..260], term + 1);
@@ -155,7 +155,7 @@ fn other_content_under_one_term_is_corruption_except_in_the_bootstrap_entry() {
     let at = all.iter().position(|entry| entry.index > 400 && entry.data.len() > 20).unwrap();
     *all[at].data.last_mut().unwrap() ^= 1;
     // The clock is part of the envelope, which each server writes for itself.
-    for entry in all.iter_mut() {
+    for entry in &mut all {
         entry.appended_at = None;
     }
     let altered = write(dir.path(), "altered.db", &all, all[599].term);

@@ -171,5 +171,5 @@ fn following_prints_each_problem_when_it_opens_and_when_it_ends() {
         .map(|(name, p)| (p["id"].as_str().unwrap().to_owned(), (name, p["incident"].clone())));
     assert_eq!(open, at_end.into_iter().collect::<BTreeMap<_, _>>());
     let trainer = lines.iter().filter(|line| line["object"] == "trainer");
-    assert_eq!(trainer.map(|line| line["until"]["index"].as_u64()).into_iter().collect::<Vec<_>>(), [None, Some(296)]);
+    assert_eq!(trainer.map(|line| line["until"]["index"].as_u64()).collect::<Vec<_>>(), [None, Some(296)]);
 }

@@ -109,9 +109,7 @@ fn a_ledger_that_grows_in_steps_has_the_corrected_shortfalls_of_the_log() {
     let shortfalls = |path: &str| {
         let lines = run_to(0, &["history", "--all", "--format=ndjson", path]).ndjson();
         let own = lines.iter().filter(|line| line["kind"] == "shortfall");
-        own.map(|line| format!("{} {} {}", line["index"], line["job"], line["text"]))
-            .into_iter()
-            .collect::<BTreeSet<_>>()
+        own.map(|line| format!("{} {} {}", line["index"], line["job"], line["text"])).collect::<BTreeSet<_>>()
     };
     let logs = [(SERVING, 70), (CHECKS_A, sampling::size(500, 250)), (CHECKS_B, 350)];
     for (evidence, step) in logs.into_iter().take(sampling::size(2, logs.len())) {
@@ -123,7 +121,7 @@ fn a_ledger_that_grows_in_steps_has_the_corrected_shortfalls_of_the_log() {
         }
         let stored = shortfalls(&ledger(&dir, &[&[&log]]));
         let whole = shortfalls(&log);
-        let different: Vec<_> = stored.symmetric_difference(&whole).into_iter().collect();
+        let different: Vec<_> = stored.symmetric_difference(&whole).collect();
         assert!(whole.len() > 10 && different.is_empty(), "{evidence}: {different:#?}");
     }
 }

@@ -85,7 +85,7 @@ fn a_page_stands_for_the_latest_incident_of_its_job_unless_all_are_wanted() {
     let page = page(&["--until", "140", "checkout"], POST_MORTEM);
     let starts = |options: &[&str]| {
         let own = problems(POST_MORTEM, options).into_iter().filter(|problem| problem["object"] == "checkout");
-        own.map(|problem| problem["since"]["index"].as_u64().unwrap()).into_iter().collect::<Vec<_>>()
+        own.map(|problem| problem["since"]["index"].as_u64().unwrap()).collect::<Vec<_>>()
     };
     assert_eq!(starts(&[&page]), [554]);
     let all = starts(&["--all", &page]);

@@ -41,7 +41,7 @@ fn is_in_sample(recording: &Path) -> bool {
 /// Bash splits the command, because a name with control characters is quoted as `$'…'`.
 fn output_of(command: &str) -> String {
     let split = Command::new("bash").arg("-c").arg(format!("printf '%s\\0' {command}")).output().unwrap();
-    let words: Vec<_> = std::str::from_utf8(&split.stdout).unwrap().split_terminator('\0').into_iter().collect();
+    let words: Vec<_> = std::str::from_utf8(&split.stdout).unwrap().split_terminator('\0').collect();
     assert_eq!(words[0], "raftscope", "{command}");
     run(&words[1..]).stdout
 }
@@ -69,7 +69,7 @@ fn the_next_command_shows_more_than_the_cause() {
         let Ok(report) = serde_json::from_str::<Value>(&ran.stdout) else { continue };
         let problems = report["problems"].as_array().unwrap().iter().filter(|one| one["check"] != "wrong_count");
         let commands = problems.filter_map(|one| Some((one["next"].as_str()?, one["cause"]["index"].as_u64()?)));
-        let all: BTreeSet<_> = commands.filter(|(command, _)| command.starts_with("raftscope ")).into_iter().collect();
+        let all: BTreeSet<_> = commands.filter(|(command, _)| command.starts_with("raftscope ")).collect();
         let step = all.len().div_ceil(if full() { FULL_SAMPLE } else { SAMPLE }).max(1);
         for (command, cause) in all.into_iter().step_by(step) {
             if !adds_to_cause(&output_of(command), cause) {

@@ -71,7 +71,7 @@ fn a_dead_node_is_a_warning_and_the_job_that_fits_nowhere_else_is_an_error() {
     let severities = |evidence, node| {
         let all = all_problems(evidence);
         let own = all.iter().filter(|problem| problem["check"] == "node_down" && problem["object"] == node);
-        own.map(|problem| problem["severity"].clone()).into_iter().collect::<Vec<_>>()
+        own.map(|problem| problem["severity"].clone()).collect::<Vec<_>>()
     };
     assert_eq!(severities(NIGHT_2, "birch"), ["warning"; 3]);
     assert_eq!(severities(NIGHT_2, "cedar"), ["warning"]);

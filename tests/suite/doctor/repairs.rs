@@ -230,7 +230,7 @@ fn a_repair_that_0_4_0_stored_is_advised_only_once_a_log_confirms_it() {
             "SELECT DISTINCT json ->> '$.repair.command' AS line FROM problem WHERE lasts AND line NOT NULL ORDER BY 1";
         let conn = rusqlite::Connection::open(&ledger).unwrap();
         let mut query = conn.prepare(sql).unwrap();
-        query.query_map([], |row| row.get(0)).unwrap().map(Result::unwrap).into_iter().collect::<Vec<String>>()
+        query.query_map([], |row| row.get(0)).unwrap().map(Result::unwrap).collect::<Vec<String>>()
     };
     assert_eq!(advised(&ledger, "274"), json!([]));
     assert!(stored().contains(&"nomad job revert api 0".to_owned()));

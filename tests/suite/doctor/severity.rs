@@ -77,7 +77,7 @@ fn outages_without_a_failure_are_listed_and_judged_by_their_harm() {
     let all = problems(SILENT_OUTAGES, &["--all", "--until=405"]);
     let jobs = |severity: &str| {
         let outages = all.iter().filter(|problem| problem["outage"] == true && problem["severity"] == severity);
-        let mut jobs: Vec<_> = outages.map(|problem| problem["object"].as_str().unwrap()).into_iter().collect();
+        let mut jobs: Vec<_> = outages.map(|problem| problem["object"].as_str().unwrap()).collect();
         jobs.sort_unstable();
         jobs
     };

@@ -61,8 +61,7 @@ fn a_bundle_of_default_names_the_namespace_that_it_lacks() {
 #[test]
 #[ignore = "runs in CI"]
 fn lists_from_different_moments_give_no_finding() {
-    let bundles: Vec<_> =
-        fs::read_dir(cases::fixture("servers/prints-and-bundles/dispatching")).unwrap().into_iter().collect();
+    let bundles: Vec<_> = fs::read_dir(cases::fixture("servers/prints-and-bundles/dispatching")).unwrap().collect();
     assert_eq!(bundles.len(), 10);
     let mut torn = 0;
     for bundle in bundles {

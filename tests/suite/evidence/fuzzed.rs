@@ -17,7 +17,7 @@ fn fuzz(target: &str, changed: u64) {
     let (_, body) = *TARGETS.iter().find(|(name, _)| *name == target).unwrap();
     let kept = kept(target);
     assert!(!kept.is_empty());
-    for (name, input) in kept.iter() {
+    for (name, input) in &kept {
         tried(body, name, input);
     }
     let mut dice = Dice(seed(0x5eed));
@@ -149,7 +149,7 @@ bounded! {
 
 #[test]
 fn every_target_has_its_inputs() {
-    for (name, _) in TARGETS.iter() {
+    for (name, _) in TARGETS {
         assert!(kept(name).len() > 3, "{name}");
     }
 }

@@ -281,10 +281,7 @@ fn a_json_log_keeps_its_times_and_its_hidden_values_are_unknown() {
     let [hidden, log] = ["reports/json-hidden-meta/logs.json.xz", "night-1/server.tar.gz"].map(|name| {
         let report = doctor(1, &[&fixture(name)]);
         let problems = report["problems"].as_array().unwrap().iter();
-        problems
-            .map(|problem| format!("{} {}", problem["check"], problem["object"]))
-            .into_iter()
-            .collect::<BTreeSet<_>>()
+        problems.map(|problem| format!("{} {}", problem["check"], problem["object"])).collect::<BTreeSet<_>>()
     });
     assert_eq!(hidden, log);
 }

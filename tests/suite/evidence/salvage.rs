@@ -40,7 +40,7 @@ fn carved(bytes: &[u8], code: i32) -> (Vec<Value>, Vec<Value>) {
     assert!(carved.iter().all(|row| row["Salvaged"]["Page"].as_u64().unwrap() > 1));
     assert_eq!(info["salvaged"]["entries"], carved.len());
     let mut carved = carved.to_vec();
-    for row in carved.iter_mut() {
+    for row in &mut carved {
         row.as_object_mut().unwrap().remove("Salvaged");
     }
     (live.to_vec(), carved)
@@ -58,7 +58,7 @@ fn what_no_tree_reaches_is_carved_as_it_was() {
     let mut no_metas = bytes.clone();
     no_metas[..2 * PAGE].fill(0);
     let mut bad_sums = bytes.clone();
-    for &at in [40, PAGE + 40].iter() {
+    for &at in &[40, PAGE + 40] {
         bad_sums[at] ^= 1;
     }
     for (harm, bytes) in [("root", no_root), ("metas", no_metas), ("sums", bad_sums)] {

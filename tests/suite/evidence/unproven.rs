@@ -47,11 +47,7 @@ fn committed_only_leaves_them_out() {
     ] {
         let ran = run_to(code, &[&args[..], &["--format", "ndjson"]].concat());
         let indexes = ran.ndjson().into_iter().filter_map(|row| row[key].as_u64());
-        assert_eq!(
-            indexes.filter(|index| (1567..=1578).contains(index)).into_iter().collect::<Vec<_>>(),
-            [1567],
-            "{args:?}"
-        );
+        assert_eq!(indexes.filter(|index| (1567..=1578).contains(index)).collect::<Vec<_>>(), [1567], "{args:?}");
         assert!(!ran.stdout.contains("unproven"), "{args:?}");
     }
     run_to(2, &["spec", "--committed-only", "j773", &log]);

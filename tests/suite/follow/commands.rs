@@ -49,7 +49,7 @@ fn restarts_prints_the_steps_of_every_restart_once() {
     let printed = following.terminate();
     for id in restarts.iter().map(|restart| restart["id"].as_str().unwrap()) {
         let mut steps = run_to(0, &["restarts", "--id", id, "--format", "ndjson", &fixture(name)]).ndjson();
-        for step in steps.iter_mut() {
+        for step in &mut steps {
             step["restart"] = id.into();
         }
         assert_eq!(printed.iter().filter(|step| step["restart"] == id).cloned().collect::<Vec<_>>(), steps);

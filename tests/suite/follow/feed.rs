@@ -9,7 +9,7 @@ use crate::support::synth::dispatches::Dispatches;
 use crate::support::synth::server::{Backend, StandInServer};
 
 fn brief(lines: &[Value]) -> Vec<String> {
-    for line in lines.iter() {
+    for line in lines {
         check_schema("history-follow", line);
     }
     lines.iter().map(|line| format!("{}/{} {}", line["index"], line["term"], line["kind"].as_str().unwrap())).collect()

@@ -37,7 +37,7 @@ fn rebuild(dir: &Path, backend: Backend, mut backup: Dispatches, term: u64) {
     backup.term = term;
     let mut entries = backup.take(2);
     entries.insert(0, Entry { index: 7, kind: LogType::Noop, data: Vec::new(), ..entries[0].clone() });
-    for entry in entries.iter_mut() {
+    for entry in &mut entries {
         entry.appended_at = entry.appended_at.map(|at| at + HOUR);
     }
     server.append(&entries);
@@ -63,7 +63,7 @@ fn run_through(backend: Backend, term: u64) {
     let expected: Vec<_> = alone.iter().map(|line| format!("{}{}", id(line), suffix(line))).collect();
     assert_eq!(streamed.iter().map(id).collect::<Vec<_>>(), expected, "term {term}");
     assert_eq!(old.iter().chain(&streamed).map(id).collect::<BTreeSet<_>>().len(), old.len() + streamed.len());
-    for line in streamed.iter() {
+    for line in &streamed {
         check_schema("history-follow", line);
     }
 

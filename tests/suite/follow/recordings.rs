@@ -100,7 +100,7 @@ impl Playback {
             server.snapshot_with_id(id.clone(), base, *term, state);
         }
         let kept = self.entries.range((base + 1).saturating_sub(trailing)..=last);
-        server.append(&kept.map(|(_, entry)| entry.clone()).into_iter().collect::<Vec<_>>());
+        server.append(&kept.map(|(_, entry)| entry.clone()).collect::<Vec<_>>());
     }
 
     /// Plays up to `count` entries, with a compaction after each snapshot. Returns false if no entries were left.

@@ -100,8 +100,7 @@ fn a_filter_for_the_parent_selects_the_child() {
 fn a_ledger_knows_the_burst_that_a_child_belongs_to() {
     let mut story = Story::new();
     story.submit(&build());
-    let children: Vec<_> =
-        PREFIXES.iter().cycle().take(40).map(|prefix| story.dispatch("build", prefix)).into_iter().collect();
+    let children: Vec<_> = PREFIXES.iter().cycle().take(40).map(|prefix| story.dispatch("build", prefix)).collect();
     let ledger = StoryLedger::of(&story);
     let histories: Vec<String> = children[20..24].iter().map(|child| ledger.answer(&["history", child])).collect();
     snapshot!(histories.join("\n"));

@@ -48,7 +48,7 @@ fn filters_and_json_keep_every_act() {
     let events = run_to(0, &["history", "--format", "json", &log]).json();
     check_schema("history", &events);
     let members = events.as_array().unwrap().iter().filter(|event| event["operation"] == 739);
-    let indexes: Vec<_> = members.map(|event| event["index"].as_u64().unwrap()).into_iter().collect();
+    let indexes: Vec<_> = members.map(|event| event["index"].as_u64().unwrap()).collect();
     assert_eq!(indexes, [739, 747, 750, 762, 770, 773, 786, 795]);
 }
 

@@ -21,7 +21,7 @@ fn check(trial: &mut Trial<'_>) {
     let parents = recording.jobs_with_children();
     let rows = recording.timeline.values.iter().filter(|row| parents.contains(&timeline_job(row)));
     let mut moments: BTreeSet<_> =
-        trial.some(2, rows.clone().map(index).into_iter().collect::<BTreeSet<_>>()).into_iter().collect();
+        trial.some(2, rows.clone().map(index).collect::<BTreeSet<_>>()).into_iter().collect();
     moments.extend(trial.some(1, rows.filter(|row| text(&row["entry"]).starts_with("Reconcile")).map(index)));
     moments.extend(recording.moments().first());
     moments.extend(recording.moments().last());

@@ -59,7 +59,7 @@ fn check(trial: &mut Trial<'_>) {
     let recording = trial.recording;
     for job in trial.jobs() {
         let rows = recording.timeline.values.iter().filter(|row| recording.is_job_or_child(&timeline_job(row), &job));
-        let moments: BTreeSet<_> = rows.map(index).into_iter().collect();
+        let moments: BTreeSet<_> = rows.map(index).collect();
         let at = trial.one(moments.iter().copied()).unwrap();
         check_other_tables(trial, &job, at);
         let own = selections(trial, moments);
@@ -116,7 +116,7 @@ fn check_answer(trial: &mut Trial<'_>, expression: &Expression, job: Option<&str
     let is_asked = |name: &str| job.is_none_or(|job| recording.is_job_or_child(name, job));
     let expected = selection.moments.iter().find(|at| {
         let jobs = recording.jobs_at(**at).into_iter().filter(|(name, _)| is_asked(name));
-        (expression.is_true)(&jobs.map(|(_, row)| row).into_iter().collect::<Vec<_>>())
+        (expression.is_true)(&jobs.map(|(_, row)| row).collect::<Vec<_>>())
     });
     let operand = job.map(job_operand).unwrap_or_default();
     let found = trial.rows(&format!("find {} {} {operand}", selection.options, quoted(expression.code)));

@@ -86,8 +86,7 @@ fn questions(trial: &mut Trial<'_>) -> Vec<Question> {
 fn check_csv(trial: &mut Trial<'_>, output: &Output, rows: &Rows) {
     let mut reader = csv::Reader::from_reader(output.stdout.as_bytes());
     let columns = reader.headers().unwrap().clone();
-    let found: Vec<_> =
-        reader.records().map(|record| record.unwrap().iter().map(typed).collect::<Value>()).into_iter().collect();
+    let found: Vec<_> = reader.records().map(|record| record.unwrap().iter().map(typed).collect::<Value>()).collect();
     let cells = |row: &Value| columns.iter().map(|column| typed(&plain(&row[column]))).collect::<Value>();
     let expected: Vec<_> = rows.values.iter().map(cells).collect();
     trial.tally.require_same("the CSV", &found, &expected, &[&output.line, &rows.line]);
@@ -121,7 +120,7 @@ fn check_folded_indexes(trial: &mut Trial<'_>, table: &Output, rows: &Rows) {
     let mut seen = BTreeSet::new();
     let others = rows.values.iter().filter(|row| !text(&row["kind"]).starts_with("task"));
     let firsts = others.filter(|row| seen.insert([text(&row["kind"]), text(&row["job"])]));
-    let needed: Vec<_> = firsts.map(|row| json!(index(row))).into_iter().collect();
+    let needed: Vec<_> = firsts.map(|row| json!(index(row))).collect();
     trial.tally.require_within("the table lacks rows", &needed, &found, &[&table.line, &rows.line]);
     trial.tally.require_within("the table has other rows", &found, &all, &[&table.line, &rows.line]);
 }

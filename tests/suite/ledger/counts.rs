@@ -66,7 +66,7 @@ fn compare(recording: &Recording) {
 #[ignore = "slow"]
 fn the_ledger_of_every_recording_answers_as_its_log() {
     for case in cases::all() {
-        for recording in case.recordings().iter() {
+        for recording in &case.recordings() {
             compare(recording);
         }
     }

@@ -65,7 +65,7 @@ fn files(dir: &Path) -> BTreeMap<String, u64> {
     while let Some(folder) = waiting.pop() {
         for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {
             if entry.file_type().unwrap().is_dir() {
-                waiting.push(entry.path())
+                waiting.push(entry.path());
             } else {
                 let name = path(entry.path().strip_prefix(dir).unwrap()).to_owned();
                 found.insert(name, entry.metadata().unwrap().len());

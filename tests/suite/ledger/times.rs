@@ -30,7 +30,7 @@ fn assert_same_entries(path: &str) {
     let (first, last) = log.bounds().unwrap();
     let mut times = Vec::new();
     log.entries(first..=last, &mut |record| {
-        times.extend(EntryTime::of_record(&record).map(|at| (record.index, at.time)))
+        times.extend(EntryTime::of_record(&record).map(|at| (record.index, at.time)));
     })
     .unwrap();
     let mut dice = Dice(seed(0x5eed_71e5));

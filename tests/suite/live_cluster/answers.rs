@@ -37,7 +37,7 @@ fn a_named_job_gets_the_cause_and_the_repair_of_the_backup() {
             _ if answer.status != 501 => {}
             ["jobs", _] => *answer = recorded_answer(Token::Recommended, "jobs?namespace=%2A"),
             ["job", "pay", "services", _] => {
-                *answer = recorded_answer(Token::Recommended, "service/pay?namespace=shop")
+                *answer = recorded_answer(Token::Recommended, "service/pay?namespace=shop");
             }
             ["job", _, "services", _] => answer.set(200, "[]"),
             ["job", job, list, _] => {

@@ -87,7 +87,7 @@ fn an_update_in_place_gives_no_new_grace_to_an_allocation_that_was_healthy() {
                     place_just_now(alloc);
                     alloc["DeploymentStatus"] = Value::Null;
                     alloc["JobVersion"] = json!(1);
-                })
+                });
             });
         }
     });
@@ -102,7 +102,7 @@ fn the_check_of_an_allocation_that_was_stopped_meanwhile_does_not_count() {
             if path.starts_with("allocation/") {
                 answer.edit(|alloc| {
                     if alloc["JobID"] == "cart" {
-                        alloc[field] = value.clone()
+                        alloc[field] = value.clone();
                     }
                 });
             }

@@ -98,21 +98,15 @@ fn the_metrics_say_what_the_json_says() {
             .iter()
             .map(|one| ["incident", "text", "cause"].map(|name| label(one, name)))
             .collect::<Vec<_>>(),
-        incidents
-            .map(|one| [&one["id"], &one["text"], &one["cause"]["text"]].map(text))
-            .into_iter()
-            .collect::<Vec<_>>()
+        incidents.map(|one| [&one["id"], &one["text"], &one["cause"]["text"]].map(text)).collect::<Vec<_>>()
     );
     let seconds = |time: &Value| text(time).parse::<jiff::Timestamp>().unwrap().as_second();
     let keys = ["incident", "check", "severity", "namespace", "object_kind", "object"];
     let problems = report["problems"].as_array().unwrap().iter();
     let starts = metrics.samples("problem_start_timestamp_seconds").iter();
     assert_eq!(
-        starts.map(|one| (keys.map(|key| label(one, key)), one.value as i64)).into_iter().collect::<Vec<_>>(),
-        problems
-            .map(|one| (keys.map(|key| text(&one[key])), seconds(&one["since"]["time"])))
-            .into_iter()
-            .collect::<Vec<_>>()
+        starts.map(|one| (keys.map(|key| label(one, key)), one.value as i64)).collect::<Vec<_>>(),
+        problems.map(|one| (keys.map(|key| text(&one[key])), seconds(&one["since"]["time"]))).collect::<Vec<_>>()
     );
     assert_eq!(metrics.by("open_incidents", "severity"), [("error".into(), 3.0), ("warning".into(), 2.0)].into());
     assert_eq!(metrics.value("last_index"), report["at"]["index"].as_f64());
@@ -133,7 +127,7 @@ fn a_backup_has_the_errors_and_pages_of_its_log_under_other_incident_ids() {
     let [log, backup] = ["night-1/server.tar.gz", "night-1/backup.snap"].map(|path| Metrics::of(&[&fixture(path)]));
     let by_error = |metrics: &Metrics, label: &str| {
         let errors = metrics.samples("error_start_index").iter();
-        errors.map(|one| (one.labels["error"].clone(), one.labels[label].clone())).into_iter().collect::<BTreeSet<_>>()
+        errors.map(|one| (one.labels["error"].clone(), one.labels[label].clone())).collect::<BTreeSet<_>>()
     };
     assert_eq!(by_error(&backup, "page").len(), 8);
     assert!(by_error(&backup, "page").is_subset(&by_error(&log, "page")));

@@ -213,7 +213,7 @@ fn only_the_model_reads_the_fields_of_a_job() {
     // The readers of other rows need the keys that those share with a job.
     let shared = ["ID", "Name", "Namespace", "NodePool", "Meta", "StatusDescription", "CreateIndex", "ModifyIndex"];
     let job = SHAPES.split("\n\n").find(|shape| shape.starts_with("Job:")).unwrap();
-    let own: Vec<_> = fields_in(job).filter(|field| !shared.contains(field)).into_iter().collect();
+    let own: Vec<_> = fields_in(job).filter(|field| !shared.contains(field)).collect();
     assert!(own.contains(&"TaskGroups"));
     wrong.extend(lines_matching(USERS_OF_THE_MODEL, &read_by_key(&own.join("|")), &[]));
     wrong.extend(lines_matching(USERS_OF_THE_MODEL, r"\b(Job|Group|Task)Details\b", &[]));

@@ -124,7 +124,7 @@ fn a_wrong_data_directory_is_an_error() {
         deployment.exits(2, empty.path().join("missing").to_str().unwrap());
     }
     // A container runtime may create a missing directory.
-    for audit in audits().iter() {
+    for audit in &audits() {
         audit.exits(2, empty.path().to_str().unwrap());
     }
 }
@@ -189,7 +189,7 @@ fn both_recorders_follow_into_the_one_folder_that_they_can_write() {
     let task = &job["job"]["raftscope-record"]["group"]["record"]["task"]["record"];
     assert_eq!(texts(&task["config"]["args"]).join(" "), format!("{line} /raft"));
     let writable = task["volume_mount"].as_array().unwrap().iter().filter(|mount| mount["read_only"] != true);
-    assert_eq!(writable.map(|mount| &mount["destination"]).into_iter().collect::<Vec<_>>(), ["/var/lib/raftscope"]);
+    assert_eq!(writable.map(|mount| &mount["destination"]).collect::<Vec<_>>(), ["/var/lib/raftscope"]);
     let unit = read("systemd/raftscope-record.service");
     assert!([line, "\nProtectSystem=strict\n", "\nStateDirectory=raftscope\n"].iter().all(|part| unit.contains(part)));
 }

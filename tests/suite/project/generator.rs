@@ -53,7 +53,7 @@ fn history(seed: u64) -> History {
 #[test]
 #[ignore = "runs in CI"]
 fn every_layout_reads_back_entry_by_entry() {
-    let generated: Vec<_> = history(3).take(700).into_iter().collect();
+    let generated: Vec<_> = history(3).take(700).collect();
     let entries: Vec<_> = generated.iter().map(expected).collect();
     for page_size in [1024, 4096, 16_384, 65_536] {
         for order in [Order::Little, Order::Big] {
@@ -118,7 +118,7 @@ fn a_file_can_be_written_on_compacted_and_cut_back() {
     let all: Vec<_> = history(4).take(1_200).collect();
 
     let mut transaction = Transaction::default();
-    for entry in all[1_000..].iter() {
+    for entry in &all[1_000..] {
         put(&mut transaction, entry);
     }
     db.commit(transaction).unwrap();
@@ -141,7 +141,7 @@ fn a_transaction_counts_from_its_meta_page_on() {
     for more in history(4).take(400).skip(300).collect::<Vec<_>>().chunks(10) {
         let before = read(&path);
         let mut transaction = Transaction::default();
-        for entry in more.iter() {
+        for entry in more {
             put(&mut transaction, entry);
         }
         let pending = db.write_pages(transaction).unwrap();

@@ -143,13 +143,13 @@ fn commands_in(line: &str) -> Vec<Vec<String>> {
 fn arguments(line: &str) -> Option<Vec<String>> {
     for words in commands_in(line) {
         let words: Vec<_> = words.iter().map(String::as_str).collect();
-        let arguments = match words.as_slice() {
-            ["raftscope" | "ExecStart=/usr/bin/raftscope", rest @ ..]
-            | ["$", "raftscope", rest @ ..]
-            | ["sudo", "$(command -v raftscope)", rest @ ..]
-            | ["ssh", _, _, _, _, "raftscope", rest @ ..]
-            | ["cargo", "run", "--", rest @ ..] => rest,
-            _ => continue,
+        let (["raftscope" | "ExecStart=/usr/bin/raftscope", rest @ ..]
+        | ["$", "raftscope", rest @ ..]
+        | ["sudo", "$(command -v raftscope)", rest @ ..]
+        | ["ssh", _, _, _, _, "raftscope", rest @ ..]
+        | ["cargo", "run", "--", rest @ ..]) = words.as_slice()
+        else {
+            continue;
         };
         return Some(arguments.iter().map(|word| (*word).to_owned()).collect());
     }
@@ -375,7 +375,7 @@ fn every_file_that_the_manual_names_exists() {
 fn source_text() -> String {
     let files = files_below(&["src", "engine/src", "client/src"], &["rs"]);
     let files = files.iter().filter(|file| !file.ends_with("tests.rs"));
-    let text: String = files.map(|file| read_code(file)).into_iter().collect();
+    let text: String = files.map(|file| read_code(file)).collect();
     text.split_whitespace().filter(|word| *word != "\\").collect::<Vec<_>>().join(" ")
 }
 

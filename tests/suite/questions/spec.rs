@@ -68,7 +68,7 @@ fn json_says_what_the_register_said_and_nothing_that_servers_write() {
             assert!(!job.contains_key(key), "{key}");
         }
         let gone = ["Status", "Version", "SubmitTime", "CreateIndex", "ModifyIndex", "JobModifyIndex", "Stable"];
-        for key in gone.iter() {
+        for key in &gone {
             body.as_object_mut().unwrap().remove(*key);
         }
         assert_eq!(lean(&printed["Job"]), lean(&body), "entry {until}");

@@ -114,7 +114,7 @@ pub fn run_released_line(line: &str, scratch: &Path) -> Output {
 fn add_keys(value: &Value, prefix: &str, depth: usize, keys: &mut Keys) {
     match value {
         Value::Array(items) => {
-            for item in items.iter() {
+            for item in items {
                 add_keys(item, &format!("{prefix}[]"), depth, keys);
             }
         }

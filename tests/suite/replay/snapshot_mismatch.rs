@@ -29,7 +29,7 @@ impl Server {
         let mut snapshots: Vec<PathBuf> = snapshots.collect();
         snapshots.sort_by_key(|path| index(path));
         let snapshot = snapshots.pop().unwrap();
-        for older in snapshots.iter() {
+        for older in &snapshots {
             fs::remove_dir_all(older).unwrap();
         }
         Server { index: index(&snapshot).to_string(), dir, snapshot }

@@ -66,7 +66,7 @@ fn no_row_has_a_failed_deployment_before_nomad_failed_it() {
     let log = fixture("incidents/docker-deploys/later.tar.xz");
     let table = rows(section(&markdown(&["web", &log]), "Timeline"));
     let failures = table.iter().filter(|row| row[2] != "problem ended" && row[3].contains("deployment"));
-    assert_eq!(failures.map(|row| &row[1]).into_iter().collect::<Vec<_>>(), ["1019"], "{table:#?}");
+    assert_eq!(failures.map(|row| &row[1]).collect::<Vec<_>>(), ["1019"], "{table:#?}");
 }
 
 /// The problem must begin only once in the timeline.

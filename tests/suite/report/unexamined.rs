@@ -180,10 +180,7 @@ fn a_table_of_impact_with_some_stops_says_that_it_lacks_others() {
 fn whole_and_compacted_logs() -> Vec<[String; 2]> {
     let names_in = |folder: &str| {
         let entries = fs::read_dir(fixture(folder)).into_iter().flatten();
-        entries
-            .map(|entry| format!("{folder}/{}", entry.unwrap().file_name().to_str().unwrap()))
-            .into_iter()
-            .collect::<Vec<_>>()
+        entries.map(|entry| format!("{folder}/{}", entry.unwrap().file_name().to_str().unwrap())).collect::<Vec<_>>()
     };
     let mut pairs = Vec::new();
     for case in names_in(".").iter().flat_map(|group| names_in(group)) {

@@ -125,7 +125,7 @@ fn a_run_without_labels_has_a_sender_and_only_a_proven_ending() {
         ("failed", &["resume-failed", "replace-unhealthy"]),
         ("unknown", &["stop", "upd", "purge", "pause", "rstop", "rscale"]),
     ] {
-        for job in jobs.iter() {
+        for job in jobs {
             assert_eq!(statuses(&found, job), [status], "{job}");
         }
     }

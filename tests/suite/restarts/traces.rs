@@ -173,7 +173,7 @@ fn clocks_that_differ_are_set_right_and_said() {
     let (restarts, stderr) = found(&log);
     assert_eq!(restarts.len(), 1, "{restarts:#?}");
     let mut batches = allocs(&restarts[0]);
-    for b in batches.iter_mut() {
+    for b in &mut batches {
         b.sort();
     }
     assert_eq!(batches, [log.ids(&[0, 2, 4]), log.ids(&[1, 3, 5])]);

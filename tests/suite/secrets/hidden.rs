@@ -280,7 +280,7 @@ fn lines(scene: &Scene) -> BTreeSet<Line> {
                 lines.insert([&name, operands, options, &path].into_iter().flatten().cloned().collect());
             };
             let formats = formats(command);
-            for operands in operands.iter() {
+            for operands in &operands {
                 line(operands, &Vec::new());
             }
             for format in &formats {
@@ -290,7 +290,7 @@ fn lines(scene: &Scene) -> BTreeSet<Line> {
                 }
             }
             if number < 2 {
-                for options in options(command, scene).iter() {
+                for options in &options(command, scene) {
                     line(&operands[0], options);
                 }
             }

@@ -216,7 +216,7 @@ fn random_credentials_that_a_deploy_changes_are_hidden() {
         let mut words = Vec::new();
         for token in RECORDED_TOKENS {
             let credentials = Credentials::random(&mut dice, &mut words);
-            for entry in entries.iter_mut() {
+            for entry in &mut entries {
                 credentials.plant(entry, token);
             }
         }

@@ -48,7 +48,7 @@ pub fn planted_secrets() -> Vec<String> {
         match value {
             Value::String(text) => texts.push(text.clone()),
             Value::Array(values) => {
-                for value in values.iter() {
+                for value in values {
                     collect(value, texts);
                 }
             }
@@ -74,7 +74,7 @@ pub fn copy_tree(from: &Path, to: &Path) {
         let entry = entry.unwrap();
         let target = to.join(entry.file_name());
         if entry.file_type().unwrap().is_dir() {
-            copy_tree(&entry.path(), &target)
+            copy_tree(&entry.path(), &target);
         } else {
             _ = std::fs::copy(entry.path(), target).unwrap();
         }

@@ -48,10 +48,10 @@ fn play(lines: &[&str]) -> Answer {
             [] | ["#" | "~" | "!" | "rules", ..] => {}
             ["snapshot"] => server.snapshot(cluster.last(), cluster.term, &snapshot::encode(cluster.state())),
             ["snapshot", "damaged"] => {
-                server.snapshot(cluster.last(), cluster.term, &snapshot::damaged(cluster.state()))
+                server.snapshot(cluster.last(), cluster.term, &snapshot::damaged(cluster.state()));
             }
             ["snapshot", "term", term] => {
-                server.snapshot(cluster.last(), term.parse().unwrap(), &snapshot::encode(cluster.state()))
+                server.snapshot(cluster.last(), term.parse().unwrap(), &snapshot::encode(cluster.state()));
             }
             ["infer"] => plan.rules = ReplayPlan::default().rules,
             ["ledger"] => anchor = Some(snapshot::anchor(Index(cluster.last()), cluster.state())),
@@ -68,7 +68,7 @@ fn play(lines: &[&str]) -> Answer {
 /// Returns the table with raftscope's answers in place of the expected ones.
 fn answered(table: &str) -> String {
     let given = table.lines().filter(|line| !line.starts_with('='));
-    let given: Vec<_> = given.map(|line| line.split('|').next().unwrap().trim_end()).into_iter().collect();
+    let given: Vec<_> = given.map(|line| line.split('|').next().unwrap().trim_end()).collect();
     let answer = play(&given);
     let explanations = answer.explanations();
     let mut lines = Vec::new();
@@ -93,7 +93,7 @@ fn check(file: &str) {
     let text = fs::read_to_string(&path).unwrap().replace("\r\n", "\n");
     let tables = text.trim_end().split("\n\n");
     if std::env::var_os("BLESS").is_some() {
-        return fs::write(path, tables.map(answered).into_iter().collect::<Vec<_>>().join("\n\n") + "\n").unwrap();
+        return fs::write(path, tables.map(answered).collect::<Vec<_>>().join("\n\n") + "\n").unwrap();
     }
     for table in tables {
         let answered = answered(table);

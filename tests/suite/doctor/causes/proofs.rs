@@ -97,7 +97,7 @@ fn what_took_the_memory_is_followed_through_preemption() {
     let stages =
         all.iter().filter(|problem| problem["namespace"] != "dev").flat_map(|one| one["stages"].as_array().unwrap());
     let shortages: Vec<_> =
-        stages.filter(|stage| stage["check"] == "unplaceable" || stage["check"] == "preempted").into_iter().collect();
+        stages.filter(|stage| stage["check"] == "unplaceable" || stage["check"] == "preempted").collect();
     assert!(shortages.len() > 20, "{}", shortages.len());
     for stage in shortages {
         let is_batch = stage["text"].as_str().unwrap().starts_with("batch/");

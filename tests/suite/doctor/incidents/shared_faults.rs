@@ -16,7 +16,7 @@ use crate::support::transcript::snapshot;
 fn incident<'r>(report: &'r Value, objects: &BTreeSet<&str>) -> &'r Value {
     let objects_of = |incident: &Value| {
         let own = list(&report["problems"]).iter().filter(|problem| problem["incident"] == incident["id"]);
-        own.map(|problem| problem["object"].as_str().unwrap()).into_iter().collect::<BTreeSet<_>>()
+        own.map(|problem| problem["object"].as_str().unwrap()).collect::<BTreeSet<_>>()
     };
     let found = list(&report["incidents"]).iter().find(|incident| objects_of(incident) == *objects);
     found.unwrap_or_else(|| panic!("no incident of {objects:?} in {}", report["incidents"]))

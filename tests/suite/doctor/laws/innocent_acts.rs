@@ -116,8 +116,8 @@ fn try_unrelated_acts(recording: &Recording, log: &Playback, tally: &mut Tally) 
     let original = control.diagnose(None).proofs();
     let altered = copy.diagnose(None).proofs();
     for subject in recording.answer.problems.iter().map(|problem| &problem.subject).collect::<BTreeSet<_>>() {
-        let expected: Vec<_> = proven_acts(&original, subject).map(|act| insertions.moved(act)).into_iter().collect();
-        let found: Vec<_> = proven_acts(&altered, subject).into_iter().collect();
+        let expected: Vec<_> = proven_acts(&original, subject).map(|act| insertions.moved(act)).collect();
+        let found: Vec<_> = proven_acts(&altered, subject).collect();
         tally.check(UNRELATED, expected == found, || {
             let commands = [control.command(), copy.command()].join("\n");
             format!("{}: {subject}: the copy proves entries {found:?}, not {expected:?}\n{commands}", recording.name)
@@ -181,7 +181,7 @@ fn try_harmless_act(recording: &Recording, mut log: Playback, change: &HarmlessC
     let copy = LogCopy::write(recording, change.name, insertions.apply(&log));
     let answer = copy.diagnose(None);
     assert!(answer.complete && !answer.problems.is_empty(), "the copy is broken: {}", copy.command());
-    let proven: Vec<_> = causes_of_failures(&answer).filter(|cause| cause.basis == Basis::Proven).into_iter().collect();
+    let proven: Vec<_> = causes_of_failures(&answer).filter(|cause| cause.basis == Basis::Proven).collect();
     for (job, version) in &insertions.versions {
         let innocent = insertions.moved(version.before);
         tally.check(change.rule, proven.iter().all(|cause| cause.index != innocent), || {

@@ -30,7 +30,7 @@ const REPORT_DELAY: SignedDuration = SignedDuration::from_secs(5);
 fn backups(recording: &Recording) -> Vec<PathBuf> {
     let folder = recording.path.parent().unwrap();
     let files = [folder.to_owned(), folder.join("backups")].into_iter().flat_map(fs::read_dir).flatten();
-    let mut paths: Vec<_> = files.map(|file| file.unwrap().path()).into_iter().collect();
+    let mut paths: Vec<_> = files.map(|file| file.unwrap().path()).collect();
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "snap"));
     paths.sort();
     paths
@@ -110,7 +110,7 @@ fn compare(recording: &Recording, log: &Playback, whole: &Answer, copy: &LogCopy
     assert_eq!(less.at.index, whole.at.index, "{}", commands());
     for problem in &less.problems {
         let same = whole.problems_of(&problem.subject).filter(|other| is_same(problem, other, base));
-        let truths: Vec<_> = same.map(|other| other.lead.since).into_iter().collect();
+        let truths: Vec<_> = same.map(|other| other.lead.since).collect();
         let Some(truth) = truths.first() else { continue };
         let start = problem.lead.since;
         let rule = if start.or_earlier { BOUND } else { EXACT_START };

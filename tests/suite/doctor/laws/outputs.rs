@@ -62,7 +62,7 @@ fn check_history(recording: &Recording, shortfalls: &[ShortfallRow], tally: &mut
 fn check_stored_problems(recording: &Recording, stored: Vec<ProblemRow>, tally: &mut Tally) {
     let stored: BTreeSet<_> = stored.into_iter().collect();
     let diagnosed: BTreeSet<_> = recording.answer.problems.iter().map(ProblemRow::of).collect();
-    let different: Vec<_> = stored.symmetric_difference(&diagnosed).into_iter().collect();
+    let different: Vec<_> = stored.symmetric_difference(&diagnosed).collect();
     tally.check(STORED_PROBLEMS, different.is_empty(), || violation(recording, &format!("{different:?}")));
 }
 

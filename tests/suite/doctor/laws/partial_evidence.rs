@@ -145,7 +145,7 @@ impl<'t> Trial<'t> {
         if doctor.json["complete"] != true {
             return None;
         }
-        let troubled: Vec<_> = doctor.of_jobs().into_iter().collect();
+        let troubled: Vec<_> = doctor.of_jobs().collect();
         let chosen = troubled.get(dice_for(backup).next() as usize % troubled.len().max(1));
         let name =
             chosen.map(|one| format!("job:{}/{}", one["namespace"].as_str().unwrap(), one["object"].as_str().unwrap()));
@@ -236,8 +236,7 @@ impl<'t> Trial<'t> {
             (problem["severity"] != "error" || whole["severity"] == "error")
                 && ["outage", "never_worked"].iter().all(|key| problem[key] != true || whole[key] == true)
         };
-        let same: Vec<_> =
-            self.doctor.like(problem).filter(|whole| has_symptom(whole, &problem["check"])).into_iter().collect();
+        let same: Vec<_> = self.doctor.like(problem).filter(|whole| has_symptom(whole, &problem["check"])).collect();
         tally.check(PROBLEM, same.iter().any(|whole| is_as_bad(whole)), describe);
         for act in proofs(problem) {
             tally.check(PROOF, self.doctor.like(problem).flat_map(proofs).any(|proven| proven == act), describe);

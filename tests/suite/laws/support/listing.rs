@@ -59,7 +59,7 @@ impl Listing {
             Listing::Doctor | Listing::Logs => &[],
         };
         let ids = keys.iter().map(|key| &row[*key]).filter(|id| !text(id).is_empty());
-        let mut jobs: Vec<_> = ids.map(|id| job_name(&row["namespace"], id)).into_iter().collect();
+        let mut jobs: Vec<_> = ids.map(|id| job_name(&row["namespace"], id)).collect();
         if self == Listing::Audit && row["cause"]["job"].is_string() {
             jobs.push(job_name(&row["cause"]["namespace"], &row["cause"]["job"]));
         }

@@ -302,7 +302,7 @@ fn a_failure_ends_a_day_after_a_collection_that_was_never_replayed() {
         (&[newer(410), older, newer(412)], "411||\n"),
     ] {
         let ledger = TestLedger::new();
-        for copy in copies.iter() {
+        for copy in copies {
             cluster.add(&ledger, *copy);
         }
         assert_eq!(ledger.query(sql), expected, "{copies:?}");

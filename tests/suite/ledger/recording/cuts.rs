@@ -48,7 +48,7 @@ impl Cut {
                 vec![earlier]
             }
         };
-        for log in logs.iter() {
+        for log in &logs {
             ledger.add(&["--allow-incomplete", log.path().to_str().unwrap()]);
         }
         ledger

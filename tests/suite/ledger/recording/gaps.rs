@@ -110,7 +110,7 @@ fn older_schemas_know_their_gaps_and_can_be_filled() {
         assert!(fs::read(&ledger.path).unwrap() == before);
         ledger.add(&[&copy("run-1")]);
         assert!(ledger.answer(3, &["info"]).stdout.contains(gap));
-        for name in ["run-4", "run-3", "run-2-missed"].iter() {
+        for name in &["run-4", "run-3", "run-2-missed"] {
             ledger.add(&[&copy(name)]);
         }
         assert_eq!(ledger.answer(0, &["history"]).stdout, whole.answer(0, &["history"]).stdout);

@@ -48,7 +48,7 @@ const REVISIONS: &str = "SELECT check_name, namespace, object, since_idx, min(id
 fn assert_handovers_change_nothing(start: impl Fn() -> TestLedger, logs: &[String]) -> TestLedger {
     let [at_once, piecemeal] = [usize::MAX, 3].map(|entries| {
         let ledger = start();
-        for log in logs.iter() {
+        for log in logs {
             add(&ledger, log, entries);
         }
         ledger

@@ -126,7 +126,7 @@ fn no_secret_is_in_a_ledger_without_specifications() {
     run_to(0, &["audit", "--exit-zero", "--db", &ledger.path, &fixture("oracles/secrets")]);
     assert_ne!(ledger.query("SELECT count(*) FROM token"), "0\n");
     let file = String::from_utf8_lossy(&fs::read(&ledger.path).unwrap()).into_owned();
-    for secret in planted_secrets().iter() {
+    for secret in &planted_secrets() {
         assert!(!file.contains(secret), "{secret}");
     }
 }
@@ -149,7 +149,7 @@ fn the_log_with_the_later_leader_wins_in_either_order() {
         expected.add(&[&winner]);
         for logs in [[&loser, &winner], [&winner, &loser]] {
             let ledger = TestLedger::new();
-            for log in logs.iter() {
+            for log in &logs {
                 ledger.add(&[log]);
             }
             ledger.assert_like(&expected, &["SELECT * FROM entry", ACTS, GAPS, TIMELINE]);

@@ -16,7 +16,7 @@ const NIGHT: &str = "night-1/server.tar.gz";
 
 fn ledger_of(runs: &[&[&str]]) -> TestLedger {
     let ledger = TestLedger::new();
-    for args in runs.iter() {
+    for args in runs {
         ledger.add(args);
     }
     ledger

@@ -109,7 +109,7 @@ fn without_checkpoints_the_errors_keep_their_ids_and_starts_until_their_ends() {
     let errors = |ledger, until| {
         let problems = diagnosis(ledger, until).into_iter().filter(|one| one["object"].is_string());
         let open = problems.filter(|one| one["open"] == true && one["severity"] == "error");
-        open.map(|one| format!("{} {} {}", one["object"], one["id"], one["since"])).into_iter().collect::<BTreeSet<_>>()
+        open.map(|one| format!("{} {} {}", one["object"], one["id"], one["since"])).collect::<BTreeSet<_>>()
     };
     let expected: Vec<_> = stops.iter().map(|stop| errors(&unstopped, *stop)).collect();
     let found: Vec<_> = stops.iter().map(|stop| errors(&stopped, *stop)).collect();
@@ -139,7 +139,6 @@ fn errors_go_on_if_the_next_log_has_the_missed_entries_but_no_state_for_them() {
             let older = open.filter(|one| one["since"]["index"].as_u64() <= Some(stop));
             older
                 .map(|one| format!("{} {} {}", one["object"], one["id"], one["cause"]["index"]))
-                .into_iter()
                 .collect::<BTreeSet<_>>()
         };
         assert_eq!(errors(&stopped), errors(&unstopped), "stopped at entry {stop}");

@@ -232,7 +232,7 @@ fn check_post_mortem(case: &PostMortem, tally: &mut Tally) {
         let Some(job) = case.facts.jobs.get(&key).filter(|job| job.is_long_running()) else { continue };
         let name = printed_name(&key);
         let subject = Subject::job(&key.namespace, &key.id);
-        let problems: Vec<_> = case.answer.problems_of(&subject).into_iter().collect();
+        let problems: Vec<_> = case.answer.problems_of(&subject).collect();
         let judge = JobJudge { case, stretches: stretches(job, &case.facts) };
         for problem in &problems {
             judge.check_shortfall(problem, tally);

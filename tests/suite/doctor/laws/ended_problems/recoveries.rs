@@ -89,7 +89,7 @@ fn check_recovery(case: &PostMortem, problem: &Problem, job: &JobFacts, tally: &
     };
     tally.check(ORDER, !working.is_empty(), describe);
     let nodes = case.facts.nodes.iter().filter(|(_, node)| node.0.contains_key(&act));
-    let nodes: Vec<_> = nodes.map(|(id, _)| id.clone()).into_iter().collect();
+    let nodes: Vec<_> = nodes.map(|(id, _)| id.clone()).collect();
     if !nodes.is_empty() && problem.causes().all(|cause| cause.through.is_none()) {
         tally.check(NODE, working.iter().any(|one| nodes.contains(&one.alloc.row.node_id.to_string())), describe);
     }

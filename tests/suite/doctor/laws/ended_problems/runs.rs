@@ -34,8 +34,7 @@ impl RunState {
     fn at(run: &JobFacts, index: u64) -> Option<Self> {
         let job = run.rows.at(index).filter(|job| !job.stop)?;
         let is_own = |alloc: &&AllocFacts| alloc.row.indexes.create > job.job_modify_index;
-        let last: Vec<_> =
-            run.allocs_at(index).filter(is_own).filter(|alloc| alloc.row.next.is_empty()).into_iter().collect();
+        let last: Vec<_> = run.allocs_at(index).filter(is_own).filter(|alloc| alloc.row.next.is_empty()).collect();
         let is_stopping = run.allocs_at(index).any(|alloc| alloc.is_running() && alloc.row.is_server_terminal());
         if is_stopping || last.is_empty() || last.iter().any(|alloc| alloc.row.is_server_terminal()) {
             return None;

@@ -92,7 +92,7 @@ fn count_group(allocs: &[AllocBounds<'_>], group: &str, wanted: Option<i64>, tim
     let possible = own.filter(|alloc| alloc.may_work || time >= alloc.valid_until);
     let capped = |count: usize| wanted.unwrap_or(i64::MAX).min(count as i64);
     WorkingCount {
-        least: capped(sure.map(|alloc| &alloc.now.slot).into_iter().collect::<BTreeSet<_>>().len()),
+        least: capped(sure.map(|alloc| &alloc.now.slot).collect::<BTreeSet<_>>().len()),
         most: capped(possible.clone().count()),
         most_healthy: capped(possible.filter(|alloc| !alloc.is_unhealthy).count()),
         wanted,

@@ -21,7 +21,7 @@ const HOUR: f64 = 3600.0;
 /// Counts how often the job began to want allocations, or another number of them.
 fn starts(job: &Subject, ledger: &LedgerTables) -> usize {
     let own = ledger.health.iter().filter(|row| row.job == *job);
-    let mut wanted: Vec<_> = own.map(|row| row.counts.map(|counts| counts.wanted)).into_iter().collect();
+    let mut wanted: Vec<_> = own.map(|row| row.counts.map(|counts| counts.wanted)).collect();
     wanted.dedup();
     wanted.into_iter().flatten().count()
 }
@@ -36,7 +36,7 @@ pub fn check(recording: &Recording, ledger: &LedgerTables, tally: &mut Tally) {
         let unknown = row[1].split_once("unknown for ").map_or(0.0, |(_, length)| seconds_in(length));
         let down = seconds_in(&row[2]);
         let precision = if seconds_in(&row[2]) < HOUR { 1.0 } else { 60.0 };
-        let problems: Vec<_> = recording.answer.problems_of(job).into_iter().collect();
+        let problems: Vec<_> = recording.answer.problems_of(job).collect();
         let lines: Vec<_> = ledger.shortfalls.iter().filter(|line| line.job == *job).collect();
         let describe = || {
             let times: Vec<_> = problems.iter().filter_map(|problem| problem.availability).collect();

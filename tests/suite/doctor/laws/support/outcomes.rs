@@ -43,12 +43,12 @@ impl<'l> Outcomes<'l> {
         let mut outcomes = Outcomes(BTreeMap::new());
         for entry in log.entries.values() {
             if let Some(plan) = Packed::request(entry, PLAN) {
-                for alloc in plan.get("AllocsUpdated").items().iter() {
+                for alloc in plan.get("AllocsUpdated").items() {
                     outcomes.place(alloc, plan.get("Job"));
                 }
             }
             if let Some(update) = Packed::request(entry, ALLOC_CLIENT_UPDATE) {
-                for alloc in update.get("Alloc").items().iter() {
+                for alloc in update.get("Alloc").items() {
                     outcomes.report(alloc, entry.index);
                 }
             }

@@ -115,7 +115,7 @@ impl Vocabulary {
             "JobID" => self.add_names(value.text().split('/').next().unwrap()),
             "image" => self.add_names(value.text().rsplit('/').next().unwrap()),
             "Meta" => {
-                for (_, value) in value.pairs().iter() {
+                for (_, value) in value.pairs() {
                     self.add_name(value.text());
                 }
             }

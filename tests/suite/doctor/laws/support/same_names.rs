@@ -33,7 +33,7 @@ fn task_names(log: &Playback) -> BTreeMap<String, String> {
         if field == "TaskGroups" {
             let names: Vec<_> =
                 group.get("Tasks").items().iter().map(|task| task.get("Name").text().to_owned()).collect();
-            for name in names.iter() {
+            for name in &names {
                 siblings.entry(name.clone()).or_default().extend(names.iter().cloned());
             }
         }
