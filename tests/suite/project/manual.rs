@@ -143,11 +143,11 @@ fn commands_in(line: &str) -> Vec<Vec<String>> {
 fn arguments(line: &str) -> Option<Vec<String>> {
     for words in commands_in(line) {
         let words: Vec<_> = words.iter().map(String::as_str).collect();
-        let (["raftscope" | "ExecStart=/usr/bin/raftscope", rest @ ..]
-        | ["$", "raftscope", rest @ ..]
-        | ["sudo", "$(command -v raftscope)", rest @ ..]
-        | ["ssh", _, _, _, _, "raftscope", rest @ ..]
-        | ["cargo", "run", "--", rest @ ..]) = words.as_slice()
+        let (["raftscope" | "ExecStart=/usr/bin/raftscope", arguments @ ..]
+        | ["$", "raftscope", arguments @ ..]
+        | ["sudo", "$(command -v raftscope)", arguments @ ..]
+        | ["ssh", _, _, _, _, "raftscope", arguments @ ..]
+        | ["cargo", "run", "--", arguments @ ..]) = words.as_slice()
         else {
             continue;
         };
