@@ -87,7 +87,7 @@ fn search(reader: &mut Reader<'_>, description: Description<'_>, miscased: &mut 
     Ok(())
 }
 
-/// Checks one key of a struct of which the replay reads `fields`, and searches the key's value.
+/// Checks one key of a struct, and searches its value. `fields` lists what the replay reads from that struct.
 fn search_decoded_field(
     reader: &mut Reader<'_>,
     key: &[u8],

@@ -136,7 +136,7 @@ impl<'r> Folder<'r> {
         )))
     }
 
-    /// Chooses one of the raft stores, of which there must be at least one. Among those of one cluster, it is the one
+    /// Chooses a raft store. The search must have found at least one. Among those of one cluster, it is the one
     /// with the highest last term, then the one with the highest last index, and then the one that was found first.
     fn choose_store(&mut self) -> Located {
         let store_paths =
@@ -160,7 +160,7 @@ impl<'r> Folder<'r> {
     }
 
     fn choose_without_store(&mut self) -> LocateResult {
-        // An old backup must not stand in for a log that is damaged.
+        // If the log is damaged, an old backup must not be read in its place.
         let has_damaged_store = self.findings.refusal.as_ref().is_some_and(is_damage);
         if !has_damaged_store && let Some(Opened { mut located, .. }) = self.choose_file()? {
             if let Some(refusal) = &self.findings.refusal {

@@ -4,11 +4,11 @@
 use crate::entry::wire::{WireText, wire_struct};
 
 wire_struct! {
-    /// Any struct of which only the name is needed.
+    /// Decodes only the name of a struct.
     NamedBody {
         name: WireText<'a> = "Name",
     }
-    /// Any struct of which only the ID is needed.
+    /// Decodes only the ID of a struct.
     IdBody {
         id: WireText<'a> = "ID",
     }

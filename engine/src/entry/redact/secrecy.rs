@@ -108,7 +108,7 @@ impl Secrecy {
     /// A struct that exists to hold a credential. Its unknown fields are hidden, and so is text in its place.
     pub(crate) const CREDENTIAL: Secrecy = Secrecy::Fields(Owner::Keyring);
 
-    // The enum is public and cannot get new variants, so the next constants stand in for them. Each is `Partly` with a
+    // The enum is public and cannot get new variants, so these constants serve as variants. Each is `Partly` with a
     // name that no field has, and must be matched before the general `Partly`.
 
     /// A name or an ID, which is always shown. A map in its place is a struct.

@@ -86,7 +86,7 @@ impl AnsweredState {
         self.add_parts(table, &[&EncodedFields::of_text(table, row)?])
     }
 
-    /// Adds a job of which only the stub is known, and leaves out its summary. `derived` has further fields, which
+    /// Adds a job from its stub alone, and leaves out its summary. `derived` has further fields, which
     /// follow from other rows.
     pub fn add_job_stub(&mut self, mut job: Map<String, Value>, derived: Map<String, Value>) -> io::Result<()> {
         job.remove("JobSummary");
