@@ -1,8 +1,9 @@
-//! Writes rows and documents as a table, JSON, NDJSON or CSV.
+//! Writes answers as cards, and rows and documents as a table, JSON, NDJSON or CSV.
 //!
 //! A command declares each field of its rows once, as a [`Field`] with a heading, a key and a cell. `table/`, `json.rs`
-//! and `csv.rs` write the formats, and `Style` holds the output options. `text.rs` wraps text and makes untrusted text
-//! safe to display. This module does not know what the rows mean.
+//! and `csv.rs` write the formats, and `Style` holds the output options. All other text is a card from `card/`.
+//! `text.rs` makes untrusted text safe to display, and `wrap.rs` decides where a line may break. This module does not
+//! know what the answers mean.
 
 use std::cell::LazyCell;
 use std::collections::HashMap;
@@ -18,12 +19,15 @@ use crate::error::Error;
 use crate::support::jq::Program;
 use crate::types::Term;
 
+#[doc(hidden)]
+pub mod card;
 pub mod csv;
 mod json;
 #[doc(hidden)]
 pub mod metrics;
 pub mod table;
 pub mod text;
+mod wrap;
 
 pub use crate::compat::render::*;
 pub use json::{JsonWriter, document};
@@ -74,14 +78,12 @@ pub struct Field<R: ?Sized> {
 impl<R: ?Sized> Field<R> {
     /// Creates a field that is left-aligned in a table.
     pub const fn text(heading: &'static str, key: &'static str) -> Self {
-        Field { heading: Heading { text: heading, is_number: false, is_spare: false }, key, cell: None, clip: None }
+        Field { heading: Heading::text(heading), key, cell: None, clip: None }
     }
 
     /// Creates a field that is right-aligned in a table.
     pub const fn number(heading: &'static str, key: &'static str) -> Self {
-        let mut field = Field::text(heading, key);
-        field.heading.is_number = true;
-        field
+        Field { heading: Heading::number(heading), key, cell: None, clip: None }
     }
 
     /// Creates a field that CSV has, but tables leave out.
@@ -147,15 +149,22 @@ pub struct Cell {
     /// A terminal shows this as a time of day instead of `text`, and prints the date on its own line whenever it
     /// changes.
     time: Option<Timestamp>,
+    is_starred: bool,
 }
 
 impl Cell {
     pub fn toned(text: impl ToString, tone: Tone) -> Self {
-        Cell { text: text.to_string(), tone, time: None }
+        Cell { text: text.to_string(), tone, ..Cell::default() }
     }
 
     pub fn time(time: Option<Timestamp>) -> Self {
-        Cell { text: time.map(|time| times::rfc3339(time, Some(3))).unwrap_or_default(), tone: Tone::Plain, time }
+        Cell { text: time.map(|time| times::rfc3339(time, Some(3))).unwrap_or_default(), time, ..Cell::default() }
+    }
+
+    /// Puts a `*` after the text. It goes into the gap between the columns, so that digits stay aligned.
+    #[doc(hidden)]
+    pub fn starred(self) -> Self {
+        Cell { is_starred: true, ..self }
     }
 
     /// Creates the cell for a term. It is empty for the term 0, which an entry in a JSON log has if its term is

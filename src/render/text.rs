@@ -3,10 +3,9 @@
 
 use std::borrow::Cow;
 
-use textwrap::core::Fragment;
-use textwrap::wrap_algorithms::wrap_first_fit;
 use unicode_width::UnicodeWidthStr;
 
+use super::wrap;
 use crate::cluster::words::times::TimeStyle;
 use crate::types::text::is_unsafe_to_print;
 
@@ -64,7 +63,7 @@ pub fn brief(text: &str) -> String {
 const TIME_PATTERN: &str = "0000-00-00T00:00:00";
 
 /// In `pattern`, `0` matches any digit, `f` matches any hexadecimal digit, and other characters match themselves.
-fn starts_with_pattern(text: &str, pattern: &str) -> bool {
+pub(super) fn starts_with_pattern(text: &str, pattern: &str) -> bool {
     text.len() >= pattern.len()
         && text.bytes().zip(pattern.bytes()).all(|(byte, expected)| match expected {
             b'0' => byte.is_ascii_digit(),
@@ -84,33 +83,12 @@ fn push_brief_time(text: &str, out: &mut String) -> usize {
     in_utc.map_or(end, str::len)
 }
 
-/// A word whose width is measured as a whole. textwrap's own words add up the widths of their characters, which is
-/// wrong for emoji and ligatures.
-#[derive(Debug)]
-struct ProseWord<'t>(&'t str);
-
-impl Fragment for ProseWord<'_> {
-    fn width(&self) -> f64 {
-        self.0.width() as f64
-    }
-
-    fn whitespace_width(&self) -> f64 {
-        1.0
-    }
-
-    fn penalty_width(&self) -> f64 {
-        0.0
-    }
-}
-
 /// Wraps `text` between words into lines of at most `width` columns. Without a width, the result is a single line.
 pub fn wrapped(text: &str, width: Option<usize>) -> Vec<String> {
-    let Some(width) = width else { return vec![text.to_owned()] };
-    let words: Vec<ProseWord> = text.trim_start_matches(' ').split(' ').map(ProseWord).collect();
-    let joined = |line: &[ProseWord]| {
-        line.iter().map(|ProseWord(word)| *word).skip_while(|word| word.is_empty()).collect::<Vec<_>>().join(" ")
-    };
-    wrap_first_fit(&words, &[width as f64]).into_iter().map(joined).collect()
+    match width {
+        Some(width) => wrap::lines(text, width),
+        None => vec![text.to_owned()],
+    }
 }
 
 /// Wraps `text` between words to fit `width`, and indents every line except the first.

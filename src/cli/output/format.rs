@@ -8,6 +8,7 @@ use raftscope::cluster::words::times;
 use raftscope::entry::redact::Redactor;
 use raftscope::error::Error;
 use raftscope::query::history::SecretValues;
+use raftscope::render::card::{self, Card};
 use raftscope::render::text::{brief, hanging, visible};
 use raftscope::render::{self, Field, Format, JsonRow, RowWriter, Style};
 use raftscope::replay::Replay;
@@ -168,6 +169,10 @@ impl Output {
     pub fn document(&self, value: &impl Serialize) -> Result<(), Error> {
         let json = serde_json::to_vec(value).map_err(|error| Error::Internal(error.to_string()))?;
         render::document(&self.style, &json, self.stdout())
+    }
+
+    pub fn cards(&self, cards: &[Card]) -> Result<(), Error> {
+        self.ready_text(&card::text(cards, &self.style))
     }
 
     /// Prints lines fitted to the terminal, where IDs and times are shortened.

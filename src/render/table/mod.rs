@@ -9,8 +9,8 @@ use std::io::Write;
 
 use unicode_width::UnicodeWidthStr;
 
-use super::text::{brief, is_printable_ascii, visible};
-use super::{Cell, Style, Tone, io};
+use super::text::{brief, is_printable_ascii, visible, wrapped};
+use super::{Cell, Style, Tone, io, wrap};
 use crate::cluster::words::times::TimeStyle;
 use crate::error::Error;
 
@@ -37,6 +37,22 @@ pub struct Heading {
     pub is_spare: bool,
 }
 
+#[doc(hidden)]
+impl Heading {
+    pub const fn text(text: &'static str) -> Self {
+        Heading { text, is_number: false, is_spare: false }
+    }
+
+    pub const fn number(text: &'static str) -> Self {
+        Heading { text, is_number: true, is_spare: false }
+    }
+
+    /// Lets a narrow terminal leave the column out.
+    pub const fn spare(self) -> Self {
+        Heading { is_spare: true, ..self }
+    }
+}
+
 /// A heading, and the widths that the cells below it need.
 struct Column {
     heading: Heading,
@@ -45,12 +61,23 @@ struct Column {
     /// The width of the column in a pipe. It ignores cells that are wider than [`piped::WIDEST_ALIGNED`].
     widest_aligned_cell: usize,
     widest_word: usize,
+    /// True if any cell below the heading is not empty.
+    has_text: bool,
+    has_star: bool,
 }
 
 impl Column {
     fn new(heading: Heading) -> Self {
         let width = heading.text.width();
-        Column { heading, clip: None, widest_cell: width, widest_aligned_cell: width, widest_word: width }
+        Column {
+            heading,
+            clip: None,
+            widest_cell: width,
+            widest_aligned_cell: width,
+            widest_word: width,
+            has_text: false,
+            has_star: false,
+        }
     }
 
     /// Returns true if the cell reports an error in a column that a narrow terminal would leave out.
@@ -68,7 +95,9 @@ impl Column {
         if width <= piped::WIDEST_ALIGNED {
             self.widest_aligned_cell = self.widest_aligned_cell.max(width);
         }
-        self.widest_word = terminal::words(&cell.text).map(|word| word.width()).fold(self.widest_word, usize::max);
+        self.widest_word = self.widest_word.max(wrap::widest_word(&cell.text));
+        self.has_text |= width > 0;
+        self.has_star |= cell.is_starred;
     }
 }
 
@@ -77,6 +106,16 @@ enum TableLayout {
     Piped,
     OneLine(OneLineLayout),
     Terminal(TerminalLayout),
+}
+
+impl TableLayout {
+    fn shows(&self, position: usize) -> bool {
+        match self {
+            TableLayout::Piped => true,
+            TableLayout::OneLine(layout) => layout.shows(position),
+            TableLayout::Terminal(layout) => layout.shows(position),
+        }
+    }
 }
 
 pub struct Table<'w> {
@@ -91,6 +130,8 @@ pub struct Table<'w> {
     layout: Option<TableLayout>,
     /// The date and zone that were printed last. On a terminal, cells show only the time of day.
     day: Option<String>,
+    /// The headings of the columns that the terminal has no room for, until the table has named them.
+    unreported_columns: Vec<&'static str>,
 }
 
 impl<'w> Table<'w> {
@@ -105,6 +146,7 @@ impl<'w> Table<'w> {
             buffered: Vec::new(),
             layout: None,
             day: None,
+            unreported_columns: Vec::new(),
         }
     }
 
@@ -155,7 +197,20 @@ impl<'w> Table<'w> {
 
     pub fn finish(&mut self) -> Result<(), Error> {
         self.write_buffered_rows()?;
+        self.report_dropped_columns()?;
         io(self.out.flush())
+    }
+
+    fn report_dropped_columns(&mut self) -> Result<(), Error> {
+        let headings = std::mem::take(&mut self.unreported_columns);
+        if headings.is_empty() {
+            return Ok(());
+        }
+        let note = format!("A wider terminal also shows: {}.", headings.join(", "));
+        for line in wrapped(&note, self.width) {
+            io(writeln!(self.out, "{}", painted(&line, Tone::Dim, self.style.color)))?;
+        }
+        Ok(())
     }
 
     /// Chooses the layout, and writes the heading and the buffered rows.
@@ -184,6 +239,7 @@ impl<'w> Table<'w> {
 
     fn best_layout(&self) -> TableLayout {
         let Some(width) = self.width else { return TableLayout::Piped };
+        let width = width.saturating_sub(self.columns.last().map_or(0, |last| last.has_star.into()));
         if self.prefers_one_line
             && let Some(layout) = OneLineLayout::new(&self.columns, width)
         {
@@ -194,20 +250,28 @@ impl<'w> Table<'w> {
 
     /// Chooses the layout, and writes the heading if the layout is new.
     fn lay_out(&mut self) -> Result<(), Error> {
-        let layout = Some(self.best_layout());
-        if layout == self.layout {
+        let layout = self.best_layout();
+        if self.layout.as_ref() == Some(&layout) {
             return Ok(());
         }
-        self.layout = layout;
+        for (position, column) in self.columns.iter().enumerate() {
+            let heading = column.heading.text;
+            if !layout.shows(position) && column.has_text && !self.unreported_columns.contains(&heading) {
+                self.unreported_columns.push(heading);
+            }
+        }
         let heading: Vec<Cell> =
             self.columns.iter().map(|column| Cell::toned(column.heading.text, Tone::Heading)).collect();
-        self.write_row(&heading)
+        match self.layout.insert(layout) {
+            TableLayout::Terminal(layout) => io(layout.write_cells_that_fit(&mut self.out, &heading, self.style.color)),
+            TableLayout::OneLine(_) | TableLayout::Piped => self.write_row(&heading),
+        }
     }
 
     fn write_row(&mut self, cells: &[Cell]) -> Result<(), Error> {
         // The date is not printed if the layout leaves out the column of times.
         let has_dropped_times = match (&self.layout, cells.iter().position(|cell| cell.time.is_some())) {
-            (Some(TableLayout::OneLine(layout)), Some(position)) => !layout.shows(position),
+            (Some(layout), Some(position)) => !layout.shows(position),
             _ => false,
         };
         if self.width.is_some() && !has_dropped_times {
@@ -229,6 +293,16 @@ impl<'w> Table<'w> {
             self.day = Some(day);
         }
         Ok(())
+    }
+}
+
+/// Appends the gap that follows a cell. The star of a starred cell takes the place of its first space.
+fn push_gap(line: &mut String, cell: &Cell, gap: &str, color: bool) {
+    if cell.is_starred {
+        *line += &painted("*", cell.tone, color);
+        *line += gap.strip_prefix(' ').unwrap_or(gap);
+    } else {
+        *line += gap;
     }
 }
 

@@ -4,7 +4,7 @@ use std::io::{self, Write};
 
 use unicode_width::UnicodeWidthStr;
 
-use super::{Column, GAP, painted};
+use super::{Column, GAP, painted, push_gap};
 use crate::render::Cell;
 
 /// A shortened cell keeps at least this width, which holds a short ID and the count after it.
@@ -112,7 +112,7 @@ impl OneLineLayout {
     }
 
     pub(super) fn write_row(&self, out: &mut dyn Write, cells: &[Cell], color: bool) -> io::Result<()> {
-        let mut parts = Vec::new();
+        let mut line = String::new();
         for column in &self.columns {
             let Some(cell) = cells.get(column.position) else { continue };
             let text = match column.clip {
@@ -121,8 +121,9 @@ impl OneLineLayout {
             };
             let padding = " ".repeat(column.width.saturating_sub(text.width()));
             let text = painted(&text, cell.tone, color);
-            parts.push(if column.is_number { padding + &text } else { text + &padding });
+            line += &if column.is_number { padding + &text } else { text + &padding };
+            push_gap(&mut line, cell, self.gap, color);
         }
-        writeln!(out, "{}", parts.join(self.gap).trim_end_matches(' '))
+        writeln!(out, "{}", line.trim_end_matches(' '))
     }
 }

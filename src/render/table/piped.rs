@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 use std::iter::repeat_n;
 
-use super::{Column, GAP, painted};
+use super::{Column, GAP, painted, push_gap};
 use crate::render::Cell;
 use crate::render::text::columns_of;
 
@@ -23,7 +23,7 @@ pub(super) fn write_row(out: &mut dyn Write, columns: &[Column], cells: &[Cell],
             line += &cell.text;
         }
         line.extend(repeat_n(' ', after));
-        line += GAP;
+        push_gap(&mut line, cell, GAP, color);
     }
     line.truncate(line.trim_end_matches(' ').len());
     line.push('\n');

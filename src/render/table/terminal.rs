@@ -1,83 +1,167 @@
 //! Lays out a table for a terminal with the crate comfy-table, and wraps the cells that do not fit.
 //!
+//! A word is never broken. If a cell has a word that is wider than its column, the cell moves below its row, where the
+//! column's heading labels it.
+//!
 //! comfy-table keeps a whole table in memory, and a log can have millions of rows. So we let it choose the widths
 //! first, and then draw each row as a separate table with those widths.
 
 use std::io::{self, Write};
 
 use comfy_table::{CellAlignment, ColumnConstraint, ContentArrangement, ContentLineStyle, Table, TableStyle, Width};
-use textwrap::core::Word;
-use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
 
-use super::{Column, GAP, painted};
-use crate::render::Cell;
+use super::{Column, GAP, painted, push_gap};
+use crate::render::text::columns_of;
+use crate::render::{Cell, Tone, wrap};
 
 /// Separates the cells in comfy-table's lines. Cells cannot contain it, because control characters are escaped.
 const BORDER: char = '\x1f';
 
-/// A column that fits on the terminal.
+/// The indentation of a cell that has moved below its row.
+const MOVED_CELL_INDENT: usize = 4;
+
+/// A column that is not left out.
 #[derive(PartialEq, Eq)]
 struct ShownColumn {
     position: usize,
-    width: u16,
+    heading: &'static str,
+    /// This is 0 if the column has no room at all, so that all its cells move below their rows.
+    width: usize,
     is_number: bool,
 }
 
 #[derive(PartialEq, Eq)]
 pub(super) struct TerminalLayout {
     columns: Vec<ShownColumn>,
+    terminal_width: usize,
 }
 
 impl TerminalLayout {
-    /// Fits the columns to the terminal. It wraps between words if that is enough. Otherwise, it drops the columns that
-    /// may be left out, from the right, and only then breaks words.
+    /// Takes these steps until the words of a row fit side by side:
+    ///
+    /// 1. Drop the columns that may be left out, from the right.
+    /// 2. Narrow the widest column, but not below the width of its heading.
+    /// 3. Take all room from the last column.
+    ///
+    /// The room that is then left goes to the columns whose cells would be wrapped.
     pub(super) fn new(columns: &[Column], terminal_width: usize) -> Self {
-        let words_fit = |shown: &[(usize, &Column)]| {
-            let needed: usize = shown.iter().map(|(_, column)| column.widest_word + GAP.len()).sum();
-            needed.saturating_sub(GAP.len()) <= terminal_width
-        };
-        let mut shown: Vec<_> = columns.iter().enumerate().filter(|(_, column)| column.widest_cell > 0).collect();
-        while !words_fit(&shown)
-            && let Some(spare) = shown.iter().rposition(|(_, column)| column.heading.is_spare)
-        {
-            shown.remove(spare);
-        }
-        let cell_widths: Vec<u16> = shown.iter().map(|(_, column)| to_u16(column.widest_cell)).collect();
-        let word_widths: Vec<u16> = shown.iter().map(|(_, column)| to_u16(column.widest_word)).collect();
-        // comfy-table counts one character for a border, and the gap that replaces it is wider.
-        let room = to_u16(terminal_width.saturating_sub(shown.len().saturating_sub(1) * (GAP.len() - 1)));
-        let widths = if words_fit(&shown) {
-            arrange_widths(&cell_widths, &word_widths, room)
-        } else {
-            arrange_widths(&word_widths, &[], room)
-        };
-        let columns = shown.into_iter().zip(widths).map(|((position, column), width)| ShownColumn {
+        let narrowest = columns.iter().enumerate().map(|(position, column)| ShownColumn {
             position,
-            width,
+            heading: column.heading.text,
+            // One very long word must not cost all other rows their columns.
+            width: column.widest_word.min(terminal_width / 2),
             is_number: column.heading.is_number,
         });
-        TerminalLayout { columns: columns.collect() }
+        let mut layout =
+            TerminalLayout { columns: narrowest.filter(|shown| shown.width > 0).collect(), terminal_width };
+        let is_spare = |shown: &ShownColumn| columns.get(shown.position).is_some_and(|column| column.heading.is_spare);
+        while layout.is_too_wide()
+            && let Some(spare) = layout.columns.iter().rposition(is_spare)
+        {
+            layout.columns.remove(spare);
+        }
+        while layout.is_too_wide()
+            && let Some(widest) = layout.widest_that_can_narrow()
+        {
+            widest.width -= 1;
+        }
+        while layout.is_too_wide()
+            && let Some(last) = layout.columns.iter_mut().skip(1).rfind(|shown| shown.width > 0)
+        {
+            last.width = 0;
+        }
+        layout.share_spare_room(columns);
+        layout
+    }
+
+    pub(super) fn shows(&self, position: usize) -> bool {
+        self.columns.iter().any(|column| column.position == position)
+    }
+
+    fn with_room(&self) -> impl Iterator<Item = &ShownColumn> {
+        self.columns.iter().filter(|column| column.width > 0)
+    }
+
+    fn is_too_wide(&self) -> bool {
+        let with_gaps: usize = self.with_room().map(|column| column.width + GAP.len()).sum();
+        with_gaps > self.terminal_width + GAP.len()
+    }
+
+    fn widest_that_can_narrow(&mut self) -> Option<&mut ShownColumn> {
+        let can_narrow = self.columns.iter_mut().filter(|column| column.width > columns_of(column.heading).max(1));
+        can_narrow.max_by_key(|column| column.width)
+    }
+
+    fn share_spare_room(&mut self, columns: &[Column]) {
+        let wanted = self.with_room().filter_map(|shown| columns.get(shown.position));
+        let wanted: Vec<u16> = wanted.map(|column| to_u16(column.widest_cell)).collect();
+        let minimums: Vec<u16> = self.with_room().map(|shown| to_u16(shown.width)).collect();
+        // comfy-table counts one character for a border, and the gap that replaces it is wider.
+        let room = self.terminal_width.saturating_sub(wanted.len().saturating_sub(1) * (GAP.len() - 1));
+        let widths = arrange_widths(&wanted, &minimums, to_u16(room));
+        for (shown, width) in self.columns.iter_mut().filter(|shown| shown.width > 0).zip(widths) {
+            shown.width = width.into();
+        }
     }
 
     pub(super) fn write_row(&self, out: &mut dyn Write, cells: &[Cell], color: bool) -> io::Result<()> {
-        let cells: Vec<&Cell> = self.columns.iter().filter_map(|column| cells.get(column.position)).collect();
-        let mut table =
-            table_of(cells.iter().zip(&self.columns).map(|(cell, column)| wrap_cell(&cell.text, column.width)));
-        for (column, shown) in table.column_iter_mut().zip(&self.columns) {
-            column.set_constraint(ColumnConstraint::Absolute(Width::Fixed(shown.width)));
+        self.write_cells_that_fit(out, cells, color)?;
+        for column in &self.columns {
+            if let Some(cell) = cells.get(column.position)
+                && !column.has_room_for(cell)
+            {
+                self.write_moved_cell(out, column.heading, cell, color)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn write_cells_that_fit(&self, out: &mut dyn Write, cells: &[Cell], color: bool) -> io::Result<()> {
+        let empty = Cell::default();
+        let cell_of = |column: &ShownColumn| cells.get(column.position).filter(|cell| column.has_room_for(cell));
+        let cells: Vec<&Cell> = self.with_room().map(|column| cell_of(column).unwrap_or(&empty)).collect();
+        let wrapped = cells.iter().zip(self.with_room()).map(|(cell, column)| column.wrap(&cell.text));
+        let mut table = table_of(wrapped);
+        for (column, shown) in table.column_iter_mut().zip(self.with_room()) {
+            column.set_constraint(ColumnConstraint::Absolute(Width::Fixed(to_u16(shown.width))));
             column.set_cell_alignment(if shown.is_number { CellAlignment::Right } else { CellAlignment::Left });
         }
         // The colours are added here rather than by comfy-table, so that tables have the same escape codes as other
         // output.
-        let paint = |(padded, cell): (&str, &&Cell)| {
-            let text = padded.trim_matches(' ');
-            padded.replacen(text, &painted(text, cell.tone, color), 1)
-        };
         for line in table.lines() {
-            let parts: Vec<String> = line.split(BORDER).zip(&cells).map(paint).collect();
-            writeln!(out, "{}", parts.join(GAP).trim_end_matches(' '))?;
+            let mut row = String::new();
+            for (padded, cell) in line.split(BORDER).zip(&cells) {
+                let text = padded.trim_matches(' ');
+                row += &padded.replacen(text, &painted(text, cell.tone, color), 1);
+                push_gap(&mut row, if text.is_empty() { &empty } else { cell }, GAP, color);
+            }
+            writeln!(out, "{}", row.trim_end_matches(' '))?;
         }
         Ok(())
+    }
+
+    fn write_moved_cell(&self, out: &mut dyn Write, heading: &str, cell: &Cell, color: bool) -> io::Result<()> {
+        let label = format!("{heading}:");
+        let column = MOVED_CELL_INDENT + columns_of(&label) + 1;
+        let mut text = cell.text.clone();
+        push_gap(&mut text, cell, "", false);
+        let mut start = format!("{:MOVED_CELL_INDENT$}{} ", "", painted(&label, Tone::Dim, color));
+        for line in wrap::lines(&text, self.terminal_width.saturating_sub(column)) {
+            writeln!(out, "{start}{}", painted(&line, cell.tone, color))?;
+            start = " ".repeat(column);
+        }
+        Ok(())
+    }
+}
+
+impl ShownColumn {
+    fn has_room_for(&self, cell: &Cell) -> bool {
+        columns_of(&cell.text) <= self.width || wrap::widest_word(&cell.text) <= self.width
+    }
+
+    /// comfy-table itself would wrap at only one delimiter, and take quadratic time for a very long word.
+    fn wrap(&self, text: &str) -> String {
+        if columns_of(text) <= self.width { text.to_owned() } else { wrap::lines(text, self.width).join("\n") }
     }
 }
 
@@ -109,35 +193,5 @@ fn arrange_widths(wanted: &[u16], minimums: &[u16], room: u16) -> Vec<u16> {
             table.column_iter_mut().zip(minimums).zip(&widths).find(|((_, minimum), width)| width < minimum);
         let Some(((column, minimum), _)) = too_narrow else { return widths };
         column.set_constraint(ColumnConstraint::Absolute(Width::Fixed(*minimum)));
-    }
-}
-
-/// Wraps the text of a cell. comfy-table itself would wrap at only one delimiter, and take quadratic time for a very
-/// long word.
-fn wrap_cell(text: &str, width: u16) -> String {
-    let options = Options::new(width.into())
-        .word_separator(WordSeparator::Custom(words))
-        .word_splitter(WordSplitter::NoHyphenation)
-        .wrap_algorithm(WrapAlgorithm::FirstFit);
-    textwrap::fill(text, options)
-}
-
-/// Splits a cell where it may wrap: after spaces, and between the parts of paths, dotted names and JSON.
-pub(super) fn words(text: &str) -> Box<dyn Iterator<Item = Word<'_>> + '_> {
-    let neighbours = text.chars().zip(text.char_indices().skip(1));
-    let ends = neighbours.filter(|&(before, (_, after))| may_wrap_between(before, after)).map(|(_, (end, _))| end);
-    let mut start = 0;
-    Box::new(ends.chain([text.len()]).map_while(move |end| {
-        let word = text.get(start..end)?;
-        start = end;
-        Some(Word::from(word))
-    }))
-}
-
-fn may_wrap_between(before: char, after: char) -> bool {
-    match before {
-        ' ' | ',' => after != ' ',
-        '/' | '.' => after.is_alphabetic(),
-        _ => false,
     }
 }
