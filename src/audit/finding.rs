@@ -330,6 +330,11 @@ impl Finding {
         self.causes().map(|cause| &cause.at).chain([&self.at]).chain(&self.leader_change).map(|at| at.index)
     }
 
+    /// Returns false if the finding about a count only shows that its symptom was there by its index.
+    pub(super) fn has_known_entry(&self) -> bool {
+        self.detail.is_some() || !self.at.is_state()
+    }
+
     /// Returns true if both findings say the same about one counter of their job.
     pub(super) fn has_same_symptom(&self, other: &Finding) -> bool {
         self.kind == other.kind && self.counter == other.counter && self.group == other.group

@@ -5,10 +5,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use foldhash::HashMap;
+
 use super::detect::cause::BaseReason;
 use super::fault::job_of;
 use super::fault::kept::{KeptFault, KeptFinding};
 use super::fault::negative::SubtractedChild;
+use super::fault::steps::ParentSteps;
 use super::finding::{Finding, FindingKind, Until};
 use super::restore;
 use crate::cluster::acts::senders::Senders;
@@ -28,6 +31,8 @@ pub(crate) struct FindingList<'b> {
     pub changed: ChangedFindings,
     /// The first entry of the present leader, without its type.
     pub leader_change: Option<EntryRef>,
+    /// The recent and the marked entries of each parent, for the tables of its faults.
+    pub steps: HashMap<JobKey, ParentSteps>,
     pub senders: Senders<'b>,
     /// The first entry of the log that the replay could not apply, for lack of a state.
     pub first_unreplayed: Option<Index>,
@@ -167,8 +172,13 @@ impl FindingList<'_> {
     /// Drops the repeats that ended before `first`. Removes and returns the faults that ended by then.
     pub fn take_faults_before(&mut self, first: Index) -> Vec<KeptFault> {
         let mut healed = Vec::new();
-        for faults in self.faults.values_mut() {
+        for (job, faults) in &mut self.faults {
+            let earlier = healed.len();
             healed.extend(faults.extract_if(.., |fault| !fault.outline().any(|finding| finding.reaches(first))));
+            let ends = healed.iter().skip(earlier).flat_map(KeptFault::outline).filter_map(Finding::end);
+            if let (Some(end), Some(steps)) = (ends.max(), self.steps.get_mut(job)) {
+                steps.forget_kept_before(if faults.is_empty() { Index(u64::MAX) } else { end });
+            }
             for fault in faults {
                 fault.forget_repeats_before(first);
             }

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use super::fault::kept::KeptFault;
 use super::fault::negative::NegativeChildren;
+use super::fault::steps::FaultSteps;
 use super::fault::{Fault, FinalJobs, JobsWithoutState, WrongCount};
 use super::finding::{Finding, FindingKind};
 use super::{Audit, fault, finding, restarts};
@@ -41,6 +42,7 @@ impl Audited {
 pub struct AuditResults {
     pub audited: Audited,
     pub children: NegativeChildren,
+    pub(crate) steps: FaultSteps,
     /// True if a job has existed at any time.
     pub has_seen_job: bool,
 }
@@ -90,9 +92,16 @@ impl Audit<'_> {
             findings.push(kept.finding);
         }
         let (faults, findings) = self.describe(findings, state);
+        let mut steps = FaultSteps::default();
+        for job in faults.iter().map(Fault::key).collect::<BTreeSet<_>>() {
+            if let Some(of_job) = self.findings.steps.get(&job) {
+                steps.add(job, of_job.to_kept());
+            }
+        }
         AuditResults {
             audited: Audited { faults, findings, ..self.audited.clone() },
             children,
+            steps,
             has_seen_job: self.has_seen_job,
         }
     }

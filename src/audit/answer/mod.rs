@@ -23,6 +23,7 @@ use super::Audited;
 use super::baseline::AcceptedFindings;
 use super::draft::DraftReport;
 use super::fault::negative::NegativeChildren;
+use super::fault::steps::FaultSteps;
 use super::finding::Finding;
 use super::report::{AuditPlan, AuditReport, EvidenceSummary, FailOn};
 use super::words::verdict::ScopedVerdict;
@@ -35,6 +36,7 @@ use crate::types::Index;
 pub struct AuditAnswer {
     pub(crate) report: AuditReport,
     pub(crate) children: NegativeChildren,
+    pub(crate) steps: FaultSteps,
     pub(crate) scope: AuditScope,
     /// This is set if the request names a job, and the evidence has that job's summary.
     pub(crate) job_summary: Option<ExplainedSummary>,
@@ -56,6 +58,7 @@ impl AuditAnswer {
             scope: AuditScope { doubts: draft.doubts.clone(), ..AuditScope::default() },
             report: draft.into_report(fail_on, baseline),
             children: NegativeChildren::default(),
+            steps: FaultSteps::default(),
             job_summary: None,
             reached: Index(0),
             last: Index(0),

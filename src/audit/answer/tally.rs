@@ -63,8 +63,7 @@ impl AuditedEntries {
 
     /// Returns a clause about the entries that were not replayed, if there are any.
     pub fn clause(&self) -> Option<String> {
-        let counted =
-            format!("{} {} only counted", entries(self.counted), if self.counted == 1 { "was" } else { "were" });
+        let counted = format!("{} could not be replayed", entries(self.counted));
         let is_missing = if self.missing == 1 { "is missing" } else { "are missing" };
         match (self.counted, self.missing) {
             (0, 0) => None,

@@ -8,6 +8,8 @@ pub(super) mod kept;
 pub mod negative;
 pub(crate) mod origin;
 pub(crate) mod rewind;
+pub(crate) mod steps;
+pub(crate) mod table;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

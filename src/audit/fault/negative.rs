@@ -46,6 +46,11 @@ impl SubtractedChild {
         self.counted_as
     }
 
+    /// Returns true if the child had the status whose counter Nomad lowered, and still exists.
+    pub(crate) fn left_counted_status(&self) -> bool {
+        self.status_before.as_deref() == Some(self.counted_as) && self.status_after.is_some()
+    }
+
     /// Returns a phrase for the statuses, such as `went from running to dead`.
     fn change(&self) -> String {
         let counted_as = self.counted_as;
@@ -119,13 +124,6 @@ fn step_below_zero(finding: &Finding) -> Option<String> {
 /// Returns the ID of a child without that of its parent in front.
 pub(crate) fn child_name<'c>(parent: &JobKey, child: &'c str) -> &'c str {
     child.strip_prefix(&*parent.id).and_then(|rest| rest.strip_prefix('/')).unwrap_or(child)
-}
-
-/// Describes a negative count for a text that has just named its entry and its child. Returns `None` unless the entry
-/// subtracted exactly one child.
-pub(crate) fn follow_up_sentence(finding: &Finding, children: &[SubtractedChild]) -> Option<String> {
-    let [child] = children else { return None };
-    Some(format!("That took {} to {}: the child {}.", finding.counter?, finding.value?, child.change()))
 }
 
 /// The entry at which a counter of a parent went below zero.

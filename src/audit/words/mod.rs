@@ -1,25 +1,31 @@
 //! Puts faults and findings into words, for every output that people read.
 //!
-//! Names appear as the log has them, so the caller must escape any control characters. Where several faults have the
-//! same cause, only the first is explained in full; the parameter `like` names its job for the others.
+//! Names appear as the log has them, so the caller must escape any control characters. `facts.rs` describes a fault
+//! with labelled facts and a table, and [`FaultWords`] has the same in paragraphs, for formats without a layout.
 
 mod cause;
+#[doc(hidden)]
+pub mod facts;
 mod headline;
+#[doc(hidden)]
+pub mod names;
 mod negatives;
 mod period;
 pub(crate) mod prose;
 mod repair;
 #[doc(hidden)]
+pub mod rows;
+#[doc(hidden)]
 pub mod verdict;
 
-use std::collections::HashSet;
-
 pub(crate) use self::cause::entry_clause;
-use self::cause::{explanation, short_explanation};
+use self::cause::{explanation, has_same_causes, is_unknown, short_explanation, without_recount};
 pub(crate) use self::headline::{headline, wrong_counts};
+use self::names::{JobNames, named_job};
 pub(crate) use self::negatives::first_negatives;
 #[doc(hidden)]
-pub use self::negatives::{negative_sentence, repeated_negatives};
+pub use self::negatives::negative_sentence;
+use self::negatives::repeated_negatives;
 use self::period::{dated, dated_count};
 pub(crate) use self::period::{period, since, unknown_result};
 use self::prose::Prose;
@@ -29,12 +35,10 @@ pub(crate) use self::repair::{RECONCILE_SIDE_EFFECT, remedy, unverified_remedy_o
 use self::repair::{commit_warning, upgrade_advice};
 use self::verdict::ScopedVerdict;
 use super::answer::scope::AuditScope;
-use super::detect::cause::{error_in_words, is_collection};
+use super::detect::cause::error_in_words;
 use super::detect::entries::IN_JSON_TEXT;
-use super::fault::negative::NegativeChildren;
-use super::fault::{Fault, FaultCause};
-use super::finding::{Counter, Finding, FindingKind, Rule};
-use super::mechanism::Mechanism;
+use super::fault::Fault;
+use super::finding::{Counter, Finding, FindingKind};
 use super::report::AuditReport;
 use super::restore;
 use crate::types::JobKey;
@@ -53,18 +57,14 @@ pub struct FaultWords {
 impl FaultWords {
     /// Describes a fault. `like` names a job whose fault has the same cause and has already been explained.
     pub fn of(fault: &Fault, like: Option<&str>) -> Self {
-        FaultWords::with_negatives(fault, like, &NegativeChildren::default())
-    }
-
-    fn with_negatives(fault: &Fault, like: Option<&str>, negatives: &NegativeChildren) -> Self {
         let headline = headline(fault);
         let since = since(fault).to_string();
-        let mut explanation = explanation(fault, like, negatives);
+        let mut explanation = explanation(fault, like);
         if like.is_some() {
             return FaultWords { headline, since, explanation, remedy: Vec::new() };
         }
-        if fault.findings.iter().all(|finding| finding.kind == FindingKind::Negative) {
-            explanation.push("A count below zero is wrong even without a recount.".to_owned());
+        if let Some(sentence) = without_recount(fault) {
+            explanation.push(sentence.to_owned());
         }
         let mut remedy = remedy(fault);
         if !remedy.is_empty()
@@ -76,32 +76,6 @@ impl FaultWords {
         FaultWords { headline, since, explanation, remedy }
     }
 
-    /// Adds the sentences of the explanation to `said`. If the fault of the job `like` also has an unknown cause, this
-    /// leaves out the repair and the sentences that were in `said` already.
-    fn without_repetition(mut self, like: Option<&str>, said: &mut HashSet<String>) -> Self {
-        for paragraph in &mut self.explanation {
-            let mut kept = Vec::new();
-            for sentence in paragraph.split_inclusive(". ").map(str::trim_end) {
-                let is_new = said.insert(sentence.to_owned());
-                if is_new || like.is_none() {
-                    kept.push(sentence);
-                }
-            }
-            *paragraph = kept.join(" ");
-        }
-        if let Some(like) = like {
-            let advice = if self.remedy.is_empty() {
-                String::new()
-            } else {
-                format!(" The advice for {like} applies here too.")
-            };
-            self.explanation.retain(|paragraph| !paragraph.is_empty());
-            self.explanation.insert(0, format!("The cause of this fault is not fully known.{advice}"));
-            self.remedy.clear();
-        }
-        self
-    }
-
     pub fn text(&self) -> String {
         let first = [&self.headline, &self.since];
         first.into_iter().chain(&self.explanation).chain(&self.remedy).cloned().collect::<Vec<_>>().join("\n")
@@ -110,51 +84,18 @@ impl FaultWords {
 
 /// Describes several faults. Faults with the same cause share one explanation.
 pub fn of_all<'f>(faults: impl IntoIterator<Item = &'f Fault>) -> Vec<(&'f Fault, FaultWords)> {
-    of_all_with(faults, &NegativeChildren::default())
-}
-
-/// Describes several faults, as [`of_all`] does. `negatives` has the children behind the negative counts, which lets an
-/// explanation name its entry just once.
-#[doc(hidden)]
-pub fn of_all_with<'f>(
-    faults: impl IntoIterator<Item = &'f Fault>,
-    negatives: &NegativeChildren,
-) -> Vec<(&'f Fault, FaultWords)> {
     let mut explained: Vec<&Fault> = Vec::new();
-    let mut said = HashSet::new();
     let mut all = Vec::new();
     for fault in faults {
         let like = explained.iter().find(|earlier| has_same_causes(earlier, fault) && earlier.remedy == fault.remedy);
         let like = like.map(|earlier| job_name(&earlier.key()));
-        let mut words = if can_share(fault) {
-            FaultWords::with_negatives(fault, like.as_deref(), negatives)
-        } else {
-            FaultWords::with_negatives(fault, None, negatives).without_repetition(like.as_deref(), &mut said)
-        };
-        if like.is_none() {
+        // Two unknown causes need not be the same.
+        if like.is_none() && !fault.causes.is_empty() && !fault.causes.iter().any(is_unknown) {
             explained.push(fault);
         }
-        // The first sentence of a remedy is always kept. Each further one appears only once in all faults.
-        for sentence in std::mem::take(&mut words.remedy) {
-            if said.insert(sentence.clone()) || words.remedy.is_empty() {
-                words.remedy.push(sentence);
-            }
-        }
-        all.push((fault, words));
+        all.push((fault, FaultWords::of(fault, like.as_deref())));
     }
     all
-}
-
-fn has_same_causes(a: &Fault, b: &Fault) -> bool {
-    let kind = |cause: &FaultCause| (cause.first.mechanism(), is_collection(&cause.first.at));
-    a.is_harmless() == b.is_harmless() && a.causes.iter().map(kind).eq(b.causes.iter().map(kind))
-}
-
-/// Returns true if the fault's explanation can stand for those of other jobs. Two unknown causes need not be the same.
-fn can_share(fault: &Fault) -> bool {
-    let is_unknown =
-        |cause: &FaultCause| matches!(cause.first.mechanism(), Mechanism::Rule(Rule::Base | Rule::Unexplained));
-    !fault.causes.is_empty() && !fault.causes.iter().any(is_unknown)
 }
 
 /// Returns true if the restore of a backup brought the fault back.
@@ -223,7 +164,17 @@ pub fn finding(finding: &Finding) -> String {
     finding_prose(finding).to_string()
 }
 
+/// Works like [`finding`], for an answer in which two jobs can have the same usual name.
+#[doc(hidden)]
+pub fn finding_among(finding: &Finding, names: &JobNames) -> String {
+    named_finding_prose(finding, names).to_string()
+}
+
 pub(crate) fn finding_prose(finding: &Finding) -> Prose {
+    named_finding_prose(finding, &JobNames::default())
+}
+
+fn named_finding_prose(finding: &Finding, names: &JobNames) -> Prose {
     // If either end of a gap is known, its detail already says which entries are missing. In JSON, it has the line.
     if let (FindingKind::Gap, Some(detail)) = (finding.kind, &finding.detail)
         && (finding.last_index.is_some()
@@ -238,8 +189,7 @@ pub(crate) fn finding_prose(finding: &Finding) -> Prose {
         (_, Some(until)) => dated(&(&finding.at).into()).then(format!(" until {until}")),
         _ => dated(&(&finding.at).into()),
     };
-    let job = finding.job.as_ref().or(finding.parent.as_ref()).zip(finding.namespace.as_ref());
-    let job = job.map(|(id, namespace)| job_name(&JobKey::new(namespace.clone(), id.clone())) + ": ");
+    let job = named_job(finding).map(|job| names.of(&job) + ": ");
     let group = finding.group.as_ref().map(|group| format!("group {group}, ")).unwrap_or_default();
     let what = match (finding.counter, &finding.detail) {
         (Some(counter), _) => format!("{group}{counter} is {}", first_count(finding)),

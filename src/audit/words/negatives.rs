@@ -3,11 +3,9 @@
 use std::collections::{BTreeSet, HashSet};
 
 use super::{list, number};
-use crate::audit::detect::cause::{never_counted, registered_with_status};
+use crate::audit::fault::Fault;
 use crate::audit::fault::first_negatives::{self, NegativeCounters};
-use crate::audit::fault::negative::NegativeChildren;
-use crate::audit::fault::{Fault, negative};
-use crate::audit::finding::{Finding, FindingKind, Rule};
+use crate::audit::finding::{Finding, FindingKind};
 use crate::cluster::words::capitalized;
 
 /// Returns a sentence for the first entry that took each counter below zero, with the children and their statuses.
@@ -18,8 +16,7 @@ pub(crate) fn first_negatives(fault: &Fault) -> Vec<String> {
 
 /// Sums up the entries that took a counter of children below zero again, in one sentence. `may_lack_some` is true if
 /// the evidence has entries whose counts are unknown.
-#[doc(hidden)]
-pub fn repeated_negatives(fault: &Fault, may_lack_some: bool) -> Option<String> {
+pub(super) fn repeated_negatives(fault: &Fault, may_lack_some: bool) -> Option<String> {
     let negatives =
         fault.findings.iter().filter(|finding| finding.kind == FindingKind::Negative && finding.group.is_none());
     let mut details = HashSet::new();
@@ -49,31 +46,6 @@ pub fn repeated_negatives(fault: &Fault, may_lack_some: bool) -> Option<String> 
             last.at.index
         )),
     }
-}
-
-/// Explains a fault that one registration began, caused and took below zero. The line before the explanation has
-/// already named that entry, so these sentences begin with "This entry", and name the child only once. Returns `None`
-/// for any other fault.
-pub(super) fn cause_with_negative(fault: &Fault, is_brief: bool, negatives: &NegativeChildren) -> Option<String> {
-    let cause = &fault.causes.first()?.first;
-    // Only the stored explanation has the accessor of a sender's token.
-    if cause.rule != Rule::RegisterWithStatus || cause.by.is_some() {
-        return None;
-    }
-    let finding = fault.findings.iter().find(|finding| finding.kind == FindingKind::Negative)?;
-    let is_one_entry = cause.at.index == fault.since.at.index && finding.at.index == cause.at.index;
-    if !is_one_entry || fault.since.at.is_state() || fault.until.is_some() || first_negatives(fault).len() != 1 {
-        return None;
-    }
-    let child = cause.job.as_deref()?;
-    let status = cause.status.as_deref()?;
-    let mut sentences =
-        vec![format!("This entry {}.", registered_with_status(negative::child_name(&fault.key(), child), status))];
-    if !is_brief {
-        sentences.push(never_counted(status));
-    }
-    sentences.push(negative::follow_up_sentence(finding, negatives.of(finding))?);
-    Some(sentences.join(" "))
 }
 
 /// Returns `None` unless the finding is a negative count whose entry is known.

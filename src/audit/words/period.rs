@@ -54,16 +54,19 @@ pub(crate) fn since(fault: &Fault) -> Prose {
 
 /// Returns the words of [`FaultWords::since`] without their preposition, for a column whose heading replaces it.
 pub(crate) fn period(fault: &Fault) -> Prose {
-    let mut words = period_words(fault);
+    let mut words = period_without_negatives(fault);
     for finding in fault.later_negatives() {
         let became = if fault.has_seen_all_before(finding) { "first went negative at" } else { "went negative at" };
         let counter = finding.counter.unwrap_or_default();
         words = words.then(format!("; {counter} {became} ")).then(dated_count(&(&finding.at).into()));
     }
-    if matches!(&fault.until, Some(FaultEnd::Entry(until)) if restore::is_at(&until.at)) {
-        words = words.then("; the snapshot restore ended it");
-    }
     words
+}
+
+/// Returns the entries and times between which the counts were wrong, and says whether a restore ended that.
+pub(super) fn period_without_negatives(fault: &Fault) -> Prose {
+    let is_ended_by_restore = matches!(&fault.until, Some(FaultEnd::Entry(until)) if restore::is_at(&until.at));
+    period_words(fault).then(if is_ended_by_restore { "; the snapshot restore ended it" } else { "" })
 }
 
 /// Returns a clause for a fault that is not known to have healed, although its counts were replaced.

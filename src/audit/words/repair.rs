@@ -13,55 +13,78 @@ pub(crate) const RECONCILE_SIDE_EFFECT: &str =
 
 const HARMLESS: &str = "This is harmless and needs no repair. It ends when Nomad garbage-collects the old children.";
 
-/// Says what to do about a fault. The list is empty if it has healed, or if no remedy could be checked.
-pub(crate) fn remedy(fault: &Fault) -> Vec<String> {
-    if fault.wrong_now && fault.is_harmless() {
-        return vec![HARMLESS.to_owned()];
+/// What to do about a fault.
+pub(super) struct RepairAdvice {
+    /// A clause that says what to do before the command.
+    pub preparation: Option<String>,
+    /// This is `None` if the fault needs no repair, or if the command would not repair it now.
+    pub command: Option<&'static str>,
+    /// Sentences about the command, or in place of it.
+    pub notes: Vec<String>,
+}
+
+impl RepairAdvice {
+    /// Returns `None` if the fault has healed, or if no remedy could be checked.
+    pub fn of(fault: &Fault) -> Option<Self> {
+        if fault.wrong_now && fault.is_harmless() {
+            return Some(RepairAdvice { preparation: None, command: None, notes: vec![HARMLESS.to_owned()] });
+        }
+        let remedy @ Remedy { command, checked, breaks, .. } = fault.remedy.as_ref()?;
+        Some(match checked {
+            RemedyCheck::Repairs => RepairAdvice::to_run(remedy, fault),
+            RemedyCheck::BreaksOthers => {
+                let jobs = list(breaks.iter().map(job_name), "and");
+                let reason = format!("Do not run `{command}` now: the counts of {jobs} would be wrong after it.");
+                RepairAdvice::to_wait(remedy, reason)
+            }
+            RemedyCheck::DoesNotRepair => {
+                let reason = format!("`{command}` does no harm now, but does not repair this count either.");
+                RepairAdvice::to_wait(remedy, reason)
+            }
+        })
     }
-    let Some(Remedy { command, checked, upgrade_first: upgrade, breaks, namesakes }) = &fault.remedy else {
-        return Vec::new();
-    };
-    let when_to_run = if namesakes.is_empty() {
-        String::new()
-    } else {
-        format!(
-            " It ignores namespaces: run it when no job named {} has a pending or running child in any namespace.",
-            list(namesakes, "or")
-        )
-    };
-    let merged = fault.causes.iter().any(|cause| cause.first.rule == Rule::ReconcileMergedNamespaces);
-    let mut words = match checked {
-        RemedyCheck::BreaksOthers => {
-            let jobs = list(breaks.iter().map(job_name), "and");
-            vec![format!("Do not run `{command}` now: the counts of {jobs} would be wrong after it.{when_to_run}")]
+
+    fn to_run(remedy: &Remedy, fault: &Fault) -> Self {
+        let mut notes = Vec::new();
+        if remedy.upgrade_first.is_some() {
+            notes.push("Without the upgrade, the next launch breaks the count again.".to_owned());
+        } else if fault.causes.iter().any(|cause| cause.first.rule == Rule::ReconcileMergedNamespaces) {
+            notes.push(
+                "It works now because no job with this ID has a pending or running child in another namespace. To \
+                 prevent it, do not use one job ID in two namespaces."
+                    .to_owned(),
+            );
         }
-        RemedyCheck::DoesNotRepair => {
-            vec![format!("`{command}` does no harm now, but does not repair this count either.{when_to_run}")]
+        notes.push(RECONCILE_SIDE_EFFECT.to_owned());
+        let preparation = remedy.upgrade_first.as_ref().map(|version| format!("upgrade to Nomad {version} or newer"));
+        RepairAdvice { preparation, command: Some(remedy.command), notes }
+    }
+
+    fn to_wait(remedy: &Remedy, mut reason: String) -> Self {
+        if !remedy.namesakes.is_empty() {
+            reason += &format!(
+                " It ignores namespaces: run it when no job named {} has a pending or running child in any namespace.",
+                list(&remedy.namesakes, "or")
+            );
         }
-        RemedyCheck::Repairs => {
-            let first = match upgrade {
-                Some(version) => format!("To repair: upgrade to Nomad {version} or newer, then run `{command}`."),
-                None if merged => format!(
-                    "To repair: run `{command}` again. It works now because no job with this ID has a pending or running \
-                     child in another namespace. To prevent it, do not use one job ID in two namespaces."
-                ),
-                None => format!("To repair: run `{command}`."),
-            };
-            vec![first, RECONCILE_SIDE_EFFECT.into()]
-        }
-    };
-    match upgrade {
-        Some(_) if *checked == RemedyCheck::Repairs => {
-            words.insert(1, "Without the upgrade, the next launch breaks the count again.".into());
-        }
-        Some(version) => {
-            words.push(format!(
+        let mut notes = vec![reason];
+        if let Some(version) = &remedy.upgrade_first {
+            notes.push(format!(
                 "Upgrade to Nomad {version} or newer before that: until then, each launch breaks the count again."
             ));
         }
-        None => {}
+        RepairAdvice { preparation: None, command: None, notes }
     }
-    words
+}
+
+/// Returns the [`RepairAdvice`] for a fault as sentences.
+pub(crate) fn remedy(fault: &Fault) -> Vec<String> {
+    let Some(RepairAdvice { preparation, command, mut notes }) = RepairAdvice::of(fault) else { return Vec::new() };
+    if let Some(command) = command {
+        let first = preparation.map(|preparation| format!("{preparation}, then ")).unwrap_or_default();
+        notes.insert(0, format!("To repair: {first}run `{command}`."));
+    }
+    notes
 }
 
 /// Returns the hint that takes the place of a remedy which was not tried on the last state with all its jobs.
@@ -69,9 +92,9 @@ pub(crate) fn remedy(fault: &Fault) -> Vec<String> {
 pub fn unverified_remedy(report: &AuditReport) -> Option<String> {
     let mut hint = report.faults.iter().find_map(unverified_remedy_of)?;
     if report.evidence.store == LEDGER {
-        hint += " This remedy was not checked, because that needs a log or a backup to replay.";
+        hint += " This repair was not checked, because that needs a log or a backup to replay.";
     } else if let Some(index) = report.evidence.stopped_at {
-        hint += &format!(" This remedy was not checked, because the replay ended at entry {index}.");
+        hint += &format!(" This repair was not checked, because the replay ended at entry {index}.");
     }
     if let Some((Fault { wrong_now: true, .. }, advice)) = upgrade_advice(report) {
         hint += &format!(" {advice}");

@@ -19,6 +19,20 @@ pub struct ScopedVerdict<'v> {
     pub scope: &'v AuditScope,
 }
 
+/// What an answer on a terminal shows beside its verdict.
+#[derive(Clone, Copy)]
+pub struct VerdictContext {
+    /// True if the refused entries are listed.
+    pub lists_all: bool,
+    /// True if the caveats that seldom change the reader's next step are wanted.
+    pub is_verbose: bool,
+}
+
+impl VerdictContext {
+    /// For a format whose verdict is a field of its own, and so says everything.
+    const ALONE: VerdictContext = VerdictContext { lists_all: false, is_verbose: true };
+}
+
 impl ScopedVerdict<'_> {
     /// Returns a line such as `1 job is counted wrong now. 3,045 entries, replayed as Nomad 1.0.5.`
     pub fn totals(&self) -> String {
@@ -27,8 +41,13 @@ impl ScopedVerdict<'_> {
 
     /// Returns the totals, and a line for each limit of the evidence.
     pub fn lines(&self) -> Vec<String> {
+        [self.totals()].into_iter().chain(self.limits()).collect()
+    }
+
+    /// Returns a line for each limit of the evidence.
+    pub fn limits(&self) -> Vec<String> {
         let notes = self.omissions().into_iter().map(|omission| format!("Note: {omission}."));
-        [self.totals()].into_iter().chain(self.missing_evidence()).chain(self.json_limits()).chain(notes).collect()
+        self.missing_evidence().into_iter().chain(self.json_limits()).chain(notes).collect()
     }
 
     /// Returns the sentences that say what was left out, for a format that has the totals only as numbers.
@@ -104,7 +123,7 @@ impl ScopedVerdict<'_> {
         self.scope.reconstructed.clause().into_iter().chain(self.scope.omissions.iter().cloned()).collect()
     }
 
-    /// Returns a clause such as `2,545 entries were only counted, and 1 is missing`.
+    /// Returns a clause such as `2,545 entries could not be replayed, and 1 is missing`.
     pub fn unreplayed_entries(&self) -> Option<String> {
         self.scope.entries?.clause()
     }
@@ -123,7 +142,7 @@ impl ScopedVerdict<'_> {
     }
 
     /// Returns the first sentence of the totals.
-    pub(crate) fn answer(&self) -> String {
+    pub fn answer(&self) -> String {
         let report = self.report;
         if report.nothing_checked.is_some() {
             return "Nothing was checked.".to_owned();
@@ -177,6 +196,10 @@ impl ScopedVerdict<'_> {
 
     /// Returns the sentences of the totals that follow the answer.
     pub fn details(&self) -> String {
+        self.details_in(VerdictContext::ALONE)
+    }
+
+    pub fn details_in(&self, context: VerdictContext) -> String {
         let report = self.report;
         let sentences = match report.nothing_checked {
             Some(NothingChecked::NoEntries) => vec![Some("The log or the range has no entries.".to_owned())],
@@ -186,14 +209,14 @@ impl ScopedVerdict<'_> {
             None => vec![
                 self.known(),
                 self.outside_filter(),
-                self.refusals(),
+                self.refusals(context),
                 self.earlier_faults(),
                 self.restores(),
                 // The remedy of an open fault already has this advice, so it is added only for a healed one.
                 upgrade_advice(report).filter(|(fault, _)| !fault.wrong_now).map(|(_, advice)| advice),
                 Some(self.evidence()),
                 self.unreplayed_entries().map(|clause| format!("{clause}.")),
-                self.queued(),
+                if context.is_verbose { self.queued() } else { self.queued_briefly() },
             ],
         };
         sentences.into_iter().flatten().collect::<Vec<_>>().join(" ")
@@ -234,7 +257,7 @@ impl ScopedVerdict<'_> {
 
     /// Says how many entries were refused. That is common, so it is mentioned only if it can explain why no job exists,
     /// or if nothing else lists the refusals of an excerpt.
-    fn refusals(&self) -> Option<String> {
+    fn refusals(&self, context: VerdictContext) -> Option<String> {
         let refused = self.report.evidence.rejected;
         let json_log = &self.scope.json_log;
         // The ledger of an excerpt has the number of its refusals, and no sentence for each.
@@ -242,7 +265,7 @@ impl ScopedVerdict<'_> {
         if refused == 0 || !(self.has_no_job() || is_unlisted) {
             return None;
         }
-        Some(format!("The replay refused {}; see --all.", entries(refused)))
+        Some(format!("The replay refused {}{}.", entries(refused), if context.lists_all { "" } else { "; see --all" }))
     }
 
     fn restores(&self) -> Option<String> {
@@ -279,26 +302,40 @@ impl ScopedVerdict<'_> {
         if let [only] = self.report.versions.as_slice()
             && let Some(rivals) = only.rivals_in_words()
         {
-            let origin = if only.is_guess { "is a guess" } else { "was inferred from the log" };
-            return format!("{}. That version {origin}; if you ran {rivals}, give yours with --rules", only.version);
+            let origin = if only.is_guess { "a guess" } else { "inferred" };
+            return format!("{} ({origin}; if you ran {rivals}, add --rules)", only.version);
         }
         self.report.version_words.clone()
+    }
+
+    /// Names a stale Queued, which is wrong for certain. Other counts of Queued only qualify an all-clear.
+    fn queued_briefly(&self) -> Option<String> {
+        if let Some(stale) = self.stale_queued() {
+            return Some(stale);
+        }
+        let is_relevant = self.is_all_clear() && self.queued().is_some();
+        is_relevant.then(|| "Queued cannot be checked; -v lists it.".to_owned())
+    }
+
+    fn stale_queued(&self) -> Option<String> {
+        Some(format!("Queued is stale where a group was removed: it is still {}.", self.named_queued(true)?))
+    }
+
+    /// Lists the counts of Queued above 0 that are stale, or those that are not.
+    fn named_queued(&self, is_stale: bool) -> Option<String> {
+        let counts = self.scope.checked.as_ref()?.unchecked_queued.iter().filter(|count| count.stale == is_stale);
+        let named: Vec<_> = counts
+            .map(|count| format!("{} in group {} of {}", count.queued, count.group, job_name(&count.key())))
+            .collect();
+        (!named.is_empty()).then(|| first_of(&named, NAMED_GROUPS))
     }
 
     /// Says where Queued is, or may be, above 0.
     fn queued(&self) -> Option<String> {
         let checked = self.scope.checked.as_ref()?;
-        let mut sentences = Vec::new();
-        for counts in checked.unchecked_queued.chunk_by(|a, b| a.stale == b.stale) {
-            let named = counts
-                .iter()
-                .map(|count| format!("{} in group {} of {}", count.queued, count.group, job_name(&count.key())));
-            let named = first_of(&named.collect::<Vec<_>>(), NAMED_GROUPS);
-            sentences.push(if counts.iter().any(|count| count.stale) {
-                format!("Queued is stale where a group was removed: it is still {named}.")
-            } else {
-                format!("Queued is {named}, but an audit cannot check that count.")
-            });
+        let mut sentences: Vec<String> = self.stale_queued().into_iter().collect();
+        if let Some(named) = self.named_queued(false) {
+            sentences.push(format!("Queued is {named}, but an audit cannot check that count."));
         }
         if checked.unknown_queued > 0 {
             let groups = counted(number(checked.unknown_queued), "group");

@@ -28,10 +28,10 @@ struct FaultRow<'f> {
 /// The table below a chart lists at most this many changes.
 const ROWS: usize = 60;
 
-pub fn faults(page: &ReportPage, negatives: &NegativeChildren, explained: &EntrySet) -> Markup {
+pub fn faults(page: &ReportPage, _: &NegativeChildren, explained: &EntrySet) -> Markup {
     let report = &page.report;
     let log = &page.log;
-    let faults = words::of_all_with(&report.faults, negatives);
+    let faults = words::of_all(&report.faults);
     let others: Vec<&Finding> = report.findings.iter().filter(|finding| !finding.is_about_evidence()).collect();
     html! {
         (tables(&faults, log, explained))

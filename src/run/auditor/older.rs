@@ -10,7 +10,7 @@ use crate::replay::range::Range;
 use crate::replay::{Replay, ReplayPlan, ReplaySource};
 use crate::rows::LogBodies;
 
-/// Audits the older copies if a fault needs them. The results gain the children of those copies' negative counts.
+/// Audits the older copies if a fault needs them. The results gain the entries behind those copies' faults.
 pub(super) fn find(
     results: &mut AuditResults,
     request: &AuditRequest<'_>,
@@ -33,7 +33,7 @@ pub(super) fn find(
             continue;
         }
         let Ok(Some(mut older)) = source.replay(&plan, ()) else { continue };
-        let AuditResults { audited, children, .. } = audit(&mut older, &plan)?;
+        let AuditResults { audited, children, steps, .. } = audit(&mut older, &plan)?;
         if older.state().cluster_id() != replay.state().cluster_id() {
             continue;
         }
@@ -44,6 +44,7 @@ pub(super) fn find(
             }
         }
         results.children.extend(children);
+        results.steps.extend(steps);
         copies.push(OlderCopy { path: path.clone(), last, next_state, faults });
     }
     Ok(OlderCopies::new(copies))

@@ -8,6 +8,7 @@ use crate::audit::answer::last_run::LastRun;
 use crate::audit::answer::summary::ExplainedSummary;
 use crate::audit::draft::DraftReport;
 use crate::audit::fault::negative::NegativeChildren;
+use crate::audit::fault::steps::FaultSteps;
 use crate::error::Error;
 use crate::replay::Replay;
 use crate::replay::notes::Notes;
@@ -16,6 +17,7 @@ use crate::replay::notes::Notes;
 pub(crate) struct UnfilteredAudit {
     pub draft: DraftReport,
     children: NegativeChildren,
+    steps: FaultSteps,
     /// A clause for each thing that the older copies of the log cannot show.
     pub(super) omissions: Vec<String>,
     pub(super) job_summary: Option<ExplainedSummary>,
@@ -28,7 +30,14 @@ impl UnfilteredAudit {
         if !results.has_seen_job {
             draft.note_lack_of_jobs();
         }
-        UnfilteredAudit { draft, children: results.children, omissions: Vec::new(), job_summary: None, last_run: None }
+        UnfilteredAudit {
+            draft,
+            children: results.children,
+            steps: results.steps,
+            omissions: Vec::new(),
+            job_summary: None,
+            last_run: None,
+        }
     }
 
     /// Applies the filter, gives the verdict, and records what was checked.
@@ -60,6 +69,7 @@ impl UnfilteredAudit {
         request.plan.narrow_replayed(&mut self.draft, replay)?;
         let mut answer = AuditAnswer {
             children: self.children,
+            steps: self.steps,
             job_summary: self.job_summary,
             last_run: self.last_run,
             reached: replay.reached.index,

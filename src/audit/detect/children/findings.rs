@@ -5,10 +5,13 @@ use std::collections::BTreeMap;
 use super::account::{CounterChange, ParentAccount, SentEntry, SymptomChange};
 use super::can_be_cause;
 use super::explanation::{CauseContext, CountSource, registration_clause};
+use super::marks::EntryMarks;
 use crate::audit::fault::negative;
+use crate::audit::fault::steps::{ChildMoves, StatusChange};
 use crate::audit::fault::{FaultEnd, WrongCount};
 use crate::audit::finding::{Cause, Counter, Finding, FindingKind};
 use crate::audit::list::{FindingId, FindingList};
+use crate::fsm::outcome::CountMove;
 use crate::replay::clock::EntryRef;
 use crate::replay::counts::{Balance, CountEvent};
 use crate::types::{Index, JobKey};
@@ -18,6 +21,8 @@ pub(super) struct ParentEvents<'e> {
     pub parent: &'e JobKey,
     pub entry: &'e SentEntry,
     pub events: &'e [CountEvent],
+    /// The entry's changes of stored counts, if they are known. Some can belong to other parents.
+    pub moves: &'e [CountMove],
     pub source: CountSource<'e>,
 }
 
@@ -28,6 +33,7 @@ pub(super) struct AuditedParent {
     open: BTreeMap<(Counter, FindingKind), FindingId>,
     /// The cause that made each counter too low. It is also the cause if that counter goes below zero later.
     too_low_by: BTreeMap<Counter, Cause>,
+    marks: EntryMarks,
 }
 
 impl AuditedParent {
@@ -40,13 +46,16 @@ impl AuditedParent {
         }
         let is_recreated = self.account.is_parent_removed() && input.events.contains(&CountEvent::ParentCreated);
         let before = self.account.balance();
+        let had_fault = self.has_open_finding();
         for change in self.account.record(input.entry, input.events) {
             let counter = change.counter;
             if change.became_too_low {
                 self.too_low_by.insert(counter, self.explain(&change, input, findings));
             }
             if let Some(mut drift) = self.begin(FindingKind::Drift, counter, change.drift, input) {
-                drift.cause = Some(self.explain(&change, input, findings));
+                let cause = self.explain(&change, input, findings);
+                self.marks.note_cause(&cause, input.entry.at.index);
+                drift.cause = Some(cause);
                 drift.detail = is_recreated.then(|| registration_clause(input.entry));
                 self.open.insert((counter, FindingKind::Drift), findings.open(drift));
             }
@@ -55,12 +64,40 @@ impl AuditedParent {
             }
             if change.drift == SymptomChange::Continues && change.is_worse {
                 let cause = self.explain(&change, input, findings);
+                self.marks.note_cause(&cause, input.entry.at.index);
                 if let Some(drift) = self.open.get(&(counter, FindingKind::Drift)).and_then(|id| findings.change(id)) {
                     drift.worsen(&cause, input.entry.at.index);
                 }
             }
             self.update(FindingKind::Drift, counter, change.drift, input.entry, findings);
             self.update(FindingKind::Negative, counter, change.negative, input.entry, findings);
+        }
+        let is_marked = self.marks.finish_entry(had_fault, self.has_open_finding());
+        self.keep_step(input, is_marked, findings);
+    }
+
+    /// Passes the counts after an entry or in a state to the steps from which the table of a fault is made.
+    fn keep_step(&self, input: &ParentEvents<'_>, is_marked: bool, findings: &mut FindingList<'_>) {
+        let at = &input.entry.at;
+        let counts = self.account.balance().known_counts();
+        let steps = findings.steps.entry(input.parent.clone()).or_default();
+        if matches!(input.source, CountSource::Snapshot { .. } | CountSource::ReconstructedStart { .. }) {
+            steps.observe(counts);
+        } else {
+            let moves = input.moves.iter().filter(|moved| moved.parent == *input.parent);
+            let moves = moves
+                .map(|moved| (moved.child.id.clone(), StatusChange { from: moved.old.clone(), to: moved.new.clone() }));
+            steps.record(at, ChildMoves::of(moves), counts);
+            if is_marked {
+                steps.mark(at);
+            }
+        }
+        // A parent that is gone with all its children must not take memory for ever.
+        if counts.is_none() && self.account.is_empty() {
+            steps.forget_changes();
+            if !steps.has_kept_steps() {
+                findings.steps.remove(input.parent);
+            }
         }
     }
 
@@ -82,6 +119,7 @@ impl AuditedParent {
             Some(children) => negative::clause(&finding, children),
             None => negative::clause_without_child(&finding),
         };
+        self.marks.note_negative(counter, &finding);
         let id = findings.open_with_children(finding, children.unwrap_or_default());
         self.open.insert((counter, FindingKind::Negative), id);
     }
@@ -104,7 +142,7 @@ impl AuditedParent {
     pub fn end_unseen(&mut self, parent: &JobKey, index: Index, findings: &mut FindingList<'_>) {
         let entry = &SentEntry { at: EntryRef { index, ..EntryRef::default() }, sender: None };
         let events = &[CountEvent::Stored(None)];
-        self.record(&ParentEvents { parent, entry, events, source: CountSource::Replay }, findings);
+        self.record(&ParentEvents { parent, entry, events, moves: &[], source: CountSource::Replay }, findings);
         self.account.lose_track(index);
     }
 

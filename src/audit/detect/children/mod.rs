@@ -8,6 +8,7 @@ pub(crate) mod account;
 mod clues;
 mod explanation;
 mod findings;
+mod marks;
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -56,7 +57,7 @@ impl ChildrenDetector {
                 None => account.note_removal(ParentRemoval::BeforeSnapshot(at.clone())),
             }
             let events = &[CountEvent::Observed(Balance::in_state(parent, state))];
-            self.record(&ParentEvents { parent, entry, events, source }, findings);
+            self.record(&ParentEvents { parent, entry, events, moves: &[], source }, findings);
         }
     }
 
@@ -64,7 +65,8 @@ impl ChildrenDetector {
         for (parent, events) in &count_events(replayed) {
             let sender = if can_be_cause(events) { findings.senders.of(replayed).flatten().cloned() } else { None };
             let entry = &SentEntry { at: at.clone(), sender };
-            self.record(&ParentEvents { parent, entry, events, source: CountSource::Replay }, findings);
+            let moves = &replayed.step.moves;
+            self.record(&ParentEvents { parent, entry, events, moves, source: CountSource::Replay }, findings);
         }
     }
 
@@ -88,10 +90,10 @@ impl ChildrenDetector {
             while let Some(reconcile) = reconciles.next_if(|reconcile| reconcile.index <= index) {
                 self.replace_counts(reconcile, findings);
             }
-            for (parent, ParentStep { events, .. }) in &counted.parents {
+            for (parent, ParentStep { events, moves, .. }) in &counted.parents {
                 let sender = if can_be_cause(events) { findings.senders.of_unreplayed(index).cloned() } else { None };
                 let entry = &SentEntry { at: counted.at.clone(), sender };
-                self.record(&ParentEvents { parent, entry, events, source }, findings);
+                self.record(&ParentEvents { parent, entry, events, moves, source }, findings);
             }
         }
         // These items come after the last entry with counts.
@@ -119,7 +121,8 @@ impl ChildrenDetector {
             if balance.has_counters == Some(false) {
                 account.note_removal(ParentRemoval::BeforeEntries(range.start.clone()));
             }
-            self.record(&ParentEvents { parent, entry, events: &[CountEvent::Observed(*balance)], source }, findings);
+            let events = &[CountEvent::Observed(*balance)];
+            self.record(&ParentEvents { parent, entry, events, moves: &[], source }, findings);
         }
     }
 

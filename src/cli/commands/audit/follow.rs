@@ -12,15 +12,18 @@ use raftscope::audit::fault::Fault;
 use raftscope::audit::finding::Finding;
 use raftscope::audit::report::FailOn;
 use raftscope::audit::words;
+use raftscope::audit::words::names::JobNames;
 use raftscope::audit::words::verdict::ScopedVerdict;
 use raftscope::error::Error;
 use raftscope::evidence::{self, LogEnd};
 use raftscope::render::Format;
+use raftscope::render::card::Card;
 use raftscope::replay::follow::StartCause;
 use raftscope::run::auditor::AuditAnswer;
 use raftscope::run::feed::{FindingFeed, HarmlessRefusals};
 
 use super::print::COLUMNS;
+use super::text::{AuditCards, TextOptions};
 use super::{AuditCommand, text};
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::commands::follow::{self, StopSignal};
@@ -182,7 +185,7 @@ impl<'o> FindingLines<'o> {
 
     pub fn print_verdict(&self, verdict: ScopedVerdict<'_>, reporter: &Reporter) -> Result<(), Error> {
         if self.output.style.format == Format::Table {
-            return self.output.ready_text(&text::verdict(verdict, &self.output.style));
+            return self.output.cards(&[text::verdict(verdict)]);
         }
         // Each line of stdout must be a finding, so the verdict goes to stderr.
         for line in verdict.lines() {
@@ -194,8 +197,8 @@ impl<'o> FindingLines<'o> {
     /// Prints the findings that have not been printed yet.
     pub fn print_new(&mut self, answer: &AuditAnswer) -> Result<(), Error> {
         if self.output.style.format == Format::Table {
-            let text = self.new_text(answer);
-            return if text.is_empty() { Ok(()) } else { self.output.ready_text(&text) };
+            let cards = self.new_cards(answer);
+            return self.output.cards(&cards);
         }
         let mut rows = Vec::new();
         for finding in answer.report().all_findings() {
@@ -208,11 +211,11 @@ impl<'o> FindingLines<'o> {
 
     /// Returns a line for each update of an earlier fault, then the new faults in full, and then the other findings.
     /// `FindingFeed::is_new` remembers each finding that it is asked about.
-    fn new_text(&mut self, answer: &AuditAnswer) -> String {
+    fn new_cards(&mut self, answer: &AuditAnswer) -> Vec<Card> {
         let report = answer.report();
-        let style = &self.output.style;
         let fail_on = self.fail_on;
-        let mut text = String::new();
+        let mut text = AuditCards::new(answer, TextOptions { fail_on, explains_all: true, ..TextOptions::default() });
+        let mut updates = Card::default();
         let mut new_faults: Vec<&Fault> = Vec::new();
         for fault in &report.faults {
             let is_new_fault = fault.findings.first().is_some_and(|first| self.feed.is_new(first));
@@ -223,24 +226,23 @@ impl<'o> FindingLines<'o> {
                 let is_new_finding = self.feed.is_new(finding);
                 if is_new_finding
                     && !is_new_fault
-                    && let Some(line) = update_line(fault, finding)
+                    && let Some(line) = update_line(fault, finding, text.names())
                 {
-                    text::line(&mut text, 0, &line, style);
+                    updates.sentences(line);
                 }
             }
         }
+        text.cards.push(updates);
         if report.has_baseline {
-            text += &baseline::comparison(&new_faults, fail_on);
+            text.cards.push(Card::of_sentences(baseline::comparison(&new_faults, fail_on).lines()));
         }
-        text += &text::faults(new_faults, |fault| fail_on == FailOn::New && fail_on.fails_by(fault), answer, style);
+        text.add_faults(new_faults);
 
         let mut others: Vec<_> = report.findings.iter().filter(|finding| self.feed.is_new(finding)).collect();
         let folded_refusals = self.refusals.fold(&mut others, Instant::now());
-        text::other_findings(&mut text, others, true, style);
-        for sentence in &folded_refusals {
-            text::line(&mut text, 0, sentence, style);
-        }
-        text
+        text.add_findings(others, true);
+        text.cards.push(Card::of_sentences(folded_refusals));
+        text.cards
     }
 }
 
@@ -251,9 +253,9 @@ fn first_of_each_group(fault: &Fault) -> impl Iterator<Item = &Finding> {
 }
 
 /// Describes a later finding of a fault that has already been printed.
-fn update_line(fault: &Fault, finding: &Finding) -> Option<String> {
+fn update_line(fault: &Fault, finding: &Finding, names: &JobNames) -> Option<String> {
     if finding.group.is_some() {
-        return Some(words::finding(finding));
+        return Some(words::finding_among(finding, names));
     }
-    Some(format!("{}: {}", words::job_name(&fault.key()), words::negative_sentence(finding)?))
+    Some(format!("{}: {}", names.of(&fault.key()), words::negative_sentence(finding)?))
 }

@@ -1,4 +1,4 @@
-//! Prints the answer of `audit` in the chosen format, and within the limit. `text.rs` lays out the text.
+//! Prints the answer of `audit` in the chosen format, and within the limit. `text.rs` fills in its cards.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -15,7 +15,8 @@ use raftscope::render::Format;
 use raftscope::report::{junit, sarif};
 use raftscope::run::auditor::AuditAnswer;
 
-use super::{AuditCommand, text};
+use super::AuditCommand;
+use super::text::{self, TextOptions};
 use crate::cli::legacy::baseline::{self, Fingerprint};
 use crate::cli::legacy::keys::{self, AuditDocument};
 use crate::cli::legacy::preview::ReconcilePreview;
@@ -46,7 +47,10 @@ impl AuditCommand {
                     let faults: Vec<_> = answer.report().faults.iter().collect();
                     output.exact_text(&baseline::comparison(&faults, fail_on))?;
                 }
-                output.ready_text(&text::report(answer, fail_on, self.all, &output.style))
+                let explains_all = self.all || self.selection.name.is_some();
+                let options =
+                    TextOptions { fail_on, lists_all: self.all, explains_all, is_verbose: reporter.is_verbose() };
+                output.cards(&text::report(answer, options))
             }
             Format::Json => output.document(&AuditDocument { answer: AnswerJson::new(answer), preview }),
             Format::Ndjson => {

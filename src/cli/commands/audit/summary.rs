@@ -2,28 +2,28 @@
 
 use raftscope::audit::answer::summary::{CountKind, ExplainedCount, ExplainedSummary};
 use raftscope::audit::words::job_name;
-use raftscope::render::Style;
+use raftscope::render::card::{Card, CardTable};
+use raftscope::render::table::Heading;
 use raftscope::types::JobKey;
 
-use super::text::line;
+const HEADINGS: [Heading; 3] = [Heading::text("Counter"), Heading::number("Now"), Heading::text("Meaning")];
 
-pub fn text(summary: &ExplainedSummary, style: &Style) -> String {
-    let mut text = String::new();
+pub fn cards(summary: &ExplainedSummary) -> Vec<Card> {
+    let mut cards = Vec::new();
     let job = job_name(&JobKey::new(summary.namespace.clone(), summary.job.clone()));
     for counts in summary.counts.chunk_by(|a, b| a.group == b.group) {
         let counted = match counts.first().and_then(|count| count.group.as_ref()) {
             Some(group) => format!("allocations of group {group}"),
             None => "children".to_owned(),
         };
-        line(&mut text, 0, &format!("The summary of {job} at entry {}, for the {counted}:", summary.index), style);
-        let width = counts.iter().map(|count| label(count).len()).max().unwrap_or_default();
+        let mut table = CardTable::new(HEADINGS);
         for count in counts {
-            let start = format!("  {:width$}  ", label(count));
-            let mut wrapped = String::new();
-            line(&mut wrapped, start.len(), &meaning(count, summary), style);
-            text += &(start + wrapped.trim_start());
+            let value = count.value.map_or("?".to_owned(), |value| value.to_string());
+            table.row(vec![count.counter.into(), value.into(), meaning(count, summary).into()]);
         }
-        text.push('\n');
+        let mut card = Card::new(format!("The summary of {job} at entry {}, for the {counted}:", summary.index));
+        card.table(table);
+        cards.push(card);
     }
     let mut note = "A total also counts what Nomad has since removed, which is not a fault. \
                     `nomad system reconcile summaries` lowers it to what still exists."
@@ -31,12 +31,8 @@ pub fn text(summary: &ExplainedSummary, style: &Style) -> String {
     if let Some(index) = summary.reconciled_at {
         note += &format!(" That command last ran at entry {index}.");
     }
-    line(&mut text, 2, &note, style);
-    text + "\n"
-}
-
-fn label(count: &ExplainedCount) -> String {
-    format!("{:8} {}", count.counter, count.value.map_or("?".to_owned(), |value| value.to_string()))
+    cards.push(Card::of_sentences([note]));
+    cards
 }
 
 fn meaning(count: &ExplainedCount, summary: &ExplainedSummary) -> String {

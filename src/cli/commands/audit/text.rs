@@ -1,175 +1,243 @@
-//! Lays out the audit's report as text: the faults, then the other findings, and then the verdict.
-
-use std::fmt::Write;
+//! Fills in the cards of an audit: the faults, then the other findings, and then the verdict.
 
 use raftscope::audit::fault::Fault;
 use raftscope::audit::finding::Finding;
-use raftscope::audit::report::{AuditReport, FailOn};
+use raftscope::audit::report::FailOn;
 use raftscope::audit::words;
-use raftscope::audit::words::verdict::ScopedVerdict;
-use raftscope::render::text::{hanging, visible, wrapped};
-use raftscope::render::{Style, Tone, table};
+use raftscope::audit::words::facts::{FaultDescriber, FaultDetail, FaultFacts};
+use raftscope::audit::words::names::JobNames;
+use raftscope::audit::words::rows::{EntryLine, EntryRow, RowCount};
+use raftscope::audit::words::verdict::{ScopedVerdict, VerdictContext};
+use raftscope::cluster::words::counted;
+use raftscope::render::card::{Card, CardTable, Sign, Value};
+use raftscope::render::table::Heading;
+use raftscope::render::{Cell, Tone};
 use raftscope::run::auditor::AuditAnswer;
 
-use crate::cli::output::terminal;
-
-/// Longer lines are hard to read.
-const MAX_WIDTH: usize = 100;
+/// An answer with more faults than this begins with a list of them.
+const MAX_UNLISTED_FAULTS: usize = 3;
 
 /// Without `--all`, a heading lists at most this many findings.
 const MAX_FINDINGS: usize = 5;
 
-/// Returns the whole report. The verdict is at the end, and also at the top if the report is longer than the screen.
-pub fn report(answer: &AuditAnswer, fail_on: FailOn, all: bool, style: &Style) -> String {
+const ENTRY_HEADINGS: [Heading; 7] = [
+    Heading::text(""),
+    Heading::number("Index"),
+    Heading::number("Term"),
+    Heading::text("What happened"),
+    Heading::number("Pending"),
+    Heading::number("Running"),
+    Heading::number("Dead"),
+];
+
+/// The options that decide how much an answer says.
+#[derive(Clone, Copy, Default)]
+pub struct TextOptions {
+    pub fail_on: FailOn,
+    /// True with `--all`.
+    pub lists_all: bool,
+    /// True if every fault is explained, as for a named job.
+    pub explains_all: bool,
+    pub is_verbose: bool,
+}
+
+/// Collects the cards of one answer.
+pub struct AuditCards<'a> {
+    answer: &'a AuditAnswer,
+    options: TextOptions,
+    describer: FaultDescriber<'a>,
+    /// True once a table has starred a count.
+    has_star: bool,
+    /// The number of faults that have only their line in the list.
+    unexplained: usize,
+    pub cards: Vec<Card>,
+}
+
+/// Returns the whole answer.
+pub fn report(answer: &AuditAnswer, options: TextOptions) -> Vec<Card> {
+    let mut text = AuditCards::new(answer, options);
     let report = answer.listed();
-    let has_known_faults = fail_on == FailOn::New || report.has_baseline;
-    let is_new = |fault: &Fault| has_known_faults && fail_on.fails_by(fault);
-    let mut explained: Vec<_> = report.faults.iter().filter(|fault| fault.wrong_now || all).collect();
-    explained.sort_by_key(|fault| !is_new(fault));
-    let mut text = faults(explained, is_new, answer, style);
-    text += &hint(report, style);
-    if all {
-        text += &repeated_negatives(answer, style);
-    }
-    if !all && report.faults.iter().any(|fault| !fault.wrong_now) {
-        for fault in report.faults.iter().filter(|fault| !fault.wrong_now) {
-            let summary = format!("{}: {}", fault.ending(), words::summary(fault));
-            text += &hanging(&visible(&summary), style.width.map(|width| width.min(MAX_WIDTH))).join("\n");
-            text.push('\n');
-        }
-        text.push('\n');
-    }
-    let listed = report.findings.iter().filter(|finding| all || fail_on.lists(finding));
+    text.add_faults(&report.faults);
+    text.add_hint();
     // If --limit has removed findings, a note counts them. A second count in this list would be too low.
     let is_limited = answer.report().findings.len() > report.findings.len();
-    other_findings(&mut text, listed, all || is_limited, style);
+    let listed = report.findings.iter().filter(|finding| options.lists_all || options.fail_on.lists(finding));
+    text.add_findings(listed, options.lists_all || is_limited);
     if let Some(job) = answer.job_summary() {
-        text += &super::summary::text(job, style);
+        text.cards.extend(super::summary::cards(job));
     }
-    let totals = verdict(answer.scoped_verdict(), style);
-    let fills_screen = style.width.is_some() && terminal::height().is_some_and(|height| text.lines().count() >= height);
-    if fills_screen { format!("{totals}\n{text}{totals}") } else { text + &totals }
-}
-
-/// Returns the report for the front page, where healed faults appear only in the totals. If `open_problems` is given,
-/// as in `2 errors`, the totals mention it so that they do not read as an all-clear.
-pub fn overview(answer: &AuditAnswer, open_problems: Option<&str>, style: &Style) -> String {
     let verdict = answer.scoped_verdict();
-    let report = answer.report();
-    let mut text = faults(report.faults.iter().filter(|fault| fault.wrong_now), |_| false, answer, style);
-    text += &hint(report, style);
-    other_findings(&mut text, report.findings.iter().filter(|finding| FailOn::default().lists(finding)), false, style);
-    let lines = match open_problems {
-        Some(problems) if verdict.is_all_clear() => vec![format!("Open now: {problems}. {}", verdict.details())],
-        Some(problems) => vec![format!("Open now: {problems}."), verdict.totals()],
-        None => vec![verdict.totals()],
-    };
-    for sentences in lines.into_iter().chain(verdict.missing_evidence()).chain(verdict.json_limits()) {
-        line(&mut text, 0, &sentences, style);
+    let totals = text.with_legend(format!("{} {}", verdict.answer(), text.details()));
+    // The totals are the headline if nothing comes before them.
+    if text.cards.is_empty() {
+        let mut card = Card::new(totals);
+        for limit in verdict.limits() {
+            card.sentences(limit);
+        }
+        return vec![card];
     }
-    text
+    text.cards.push(Card::of_sentences([totals].into_iter().chain(verdict.limits())));
+    text.cards
 }
 
-/// Lists the faults whose counters went below zero again. The explanation of a fault has only the first time.
-fn repeated_negatives(answer: &AuditAnswer, style: &Style) -> String {
-    let report = answer.listed();
-    let may_lack_some = !report.complete || !answer.scoped_verdict().omissions().is_empty();
-    let mut text = String::new();
-    for fault in &report.faults {
-        if let Some(sentence) = words::repeated_negatives(fault, may_lack_some) {
-            line(&mut text, 2, &format!("{}: {sentence}", words::job_name(&fault.key())), style);
+/// Returns the cards for the front page, where healed faults appear only in the totals. If `open_problems` is given, as
+/// in `2 errors`, the totals mention it so that they do not read as an all-clear.
+pub fn overview(answer: &AuditAnswer, open_problems: Option<&str>, is_verbose: bool) -> Vec<Card> {
+    let mut text = AuditCards::new(answer, TextOptions { is_verbose, ..TextOptions::default() });
+    let report = answer.report();
+    text.add_faults(report.faults.iter().filter(|fault| fault.wrong_now));
+    text.add_hint();
+    text.add_findings(report.findings.iter().filter(|finding| FailOn::default().lists(finding)), false);
+    let verdict = answer.scoped_verdict();
+    let totals = text.with_legend(format!("{} {}", verdict.answer(), text.details()));
+    let lines = match open_problems {
+        Some(problems) if verdict.is_all_clear() => vec![format!("Open now: {problems}. {}", text.details())],
+        Some(problems) => vec![format!("Open now: {problems}."), totals],
+        None => vec![totals],
+    };
+    text.cards
+        .push(Card::of_sentences(lines.into_iter().chain(verdict.missing_evidence()).chain(verdict.json_limits())));
+    text.cards
+}
+
+/// Returns the last lines of an audit that has followed a log.
+pub fn verdict(verdict: ScopedVerdict<'_>) -> Card {
+    Card::of_sentences(verdict.lines())
+}
+
+impl<'a> AuditCards<'a> {
+    pub fn new(answer: &'a AuditAnswer, options: TextOptions) -> Self {
+        let describer = FaultDescriber::new(answer);
+        AuditCards { answer, options, describer, has_star: false, unexplained: 0, cards: Vec::new() }
+    }
+
+    pub fn names(&self) -> &JobNames {
+        self.describer.names()
+    }
+
+    /// Adds the new faults, then the other open ones, and then those that have healed.
+    pub fn add_faults(&mut self, faults: impl IntoIterator<Item = &'a Fault>) {
+        let TextOptions { lists_all, explains_all, .. } = self.options;
+        let mut faults: Vec<&Fault> = faults.into_iter().collect();
+        faults.sort_by_key(|fault| (!self.is_new(fault), !fault.wrong_now));
+        let has_list = faults.len() > MAX_UNLISTED_FAULTS;
+        if has_list {
+            let mut list = Card::default();
+            for fault in &faults {
+                list.member(self.headed_card(fault, &self.describer.one_line(fault)));
+            }
+            self.cards.push(list);
+        }
+        for fault in faults {
+            if has_list && !explains_all && !self.describer.has_new_cause(fault) {
+                self.unexplained += 1;
+                continue;
+            }
+            let detail = if lists_all {
+                FaultDetail::All
+            } else if fault.wrong_now {
+                FaultDetail::Usual
+            } else {
+                FaultDetail::Brief
+            };
+            let facts = self.describer.describe(fault, detail);
+            let card = self.fault_card(fault, facts);
+            self.cards.push(card);
         }
     }
-    if text.is_empty() { text } else { format!("Counts that went below zero again:\n{text}\n") }
-}
 
-fn hint(report: &AuditReport, style: &Style) -> String {
-    let Some(hint) = words::unverified_remedy(report) else { return String::new() };
-    let mut text = String::new();
-    line(&mut text, 2, &format!("Hint: {hint}"), style);
-    text + "\n"
-}
+    fn is_new(&self, fault: &Fault) -> bool {
+        let fail_on = self.options.fail_on;
+        (fail_on == FailOn::New || self.answer.report().has_baseline) && fail_on.fails_by(fault)
+    }
 
-/// Explains each fault in a few paragraphs. Faults with the same cause share its explanation.
-pub fn faults<'f>(
-    faults: impl IntoIterator<Item = &'f Fault>,
-    is_new: impl Fn(&Fault) -> bool,
-    answer: &AuditAnswer,
-    style: &Style,
-) -> String {
-    let mut text = String::new();
-    for (fault, words) in words::of_all_with(faults, answer.negative_children()) {
-        let words = answer.scoped_verdict().fit_advice(fault, words);
-        let ending = format!("{}:", fault.ending());
-        let (sign, tone) = match (fault.wrong_now, fault.is_harmless()) {
-            (true, false) => ("✗", Tone::Bad),
-            (true, true) => ("!", Tone::Doubtful),
-            (false, _) => (ending.as_str(), Tone::Dim),
-        };
-        // The sign is painted after the line is wrapped, because the codes of its colour would count as columns.
-        let mut headline = String::new();
-        let mark = if is_new(fault) { "new: " } else { "" };
-        line(&mut headline, 2, &format!("{sign} {mark}{}", words.headline), style);
-        text.push_str(&table::painted(sign, tone, style.color));
-        text.push_str(headline.trim_start().strip_prefix(sign).unwrap_or(&headline));
-        line(&mut text, 2, &words.since, style);
-        for part in [&words.explanation, &words.remedy].into_iter().filter(|part| !part.is_empty()) {
-            text.push('\n');
-            for sentences in part {
-                line(&mut text, 2, sentences, style);
+    fn headed_card(&self, fault: &Fault, headline: &str) -> Card {
+        let headline = format!("{}{headline}", if self.is_new(fault) { "new: " } else { "" });
+        match (fault.wrong_now, fault.is_harmless()) {
+            (true, false) => Card::signed(Sign::Error, headline),
+            (true, true) => Card::signed(Sign::Warning, headline),
+            (false, _) => Card::new(format!("{}: {headline}", fault.ending())),
+        }
+    }
+
+    fn fault_card(&mut self, fault: &Fault, facts: FaultFacts) -> Card {
+        let mut card = self.headed_card(fault, &facts.headline);
+        let mut table = CardTable::new(ENTRY_HEADINGS);
+        for line in facts.entries {
+            match line {
+                EntryLine::Entry(row) => {
+                    self.has_star |= row.counts.iter().any(|count| matches!(count, RowCount::Wrong(_)));
+                    table.row(entry_cells(row));
+                }
+                EntryLine::Omitted(words) => {
+                    let mut cells = vec![Cell::default(); ENTRY_HEADINGS.len() - 1];
+                    cells.insert(3, Cell::toned(words, Tone::Dim));
+                    table.row(cells);
+                }
             }
         }
-        text.push('\n');
-    }
-    text
-}
-
-/// Adds the findings that are not about counts, under their headings.
-pub fn other_findings<'f>(
-    text: &mut String,
-    findings: impl IntoIterator<Item = &'f Finding>,
-    all: bool,
-    style: &Style,
-) {
-    let heading = |finding: &Finding| words::heading(finding.kind);
-    let mut findings: Vec<&Finding> = findings.into_iter().collect();
-    findings.sort_by_key(|finding| heading(finding));
-    for findings in findings.chunk_by(|a, b| heading(a) == heading(b)) {
-        line(text, 0, &format!("{}:", findings.first().map_or("", |finding| heading(finding))), style);
-        let shown = if all { findings.len() } else { MAX_FINDINGS };
-        for finding in findings.iter().take(shown) {
-            line(text, 2, &words::finding(finding), style);
+        card.table(table);
+        for fact in facts.facts {
+            let value = Value::from(fact.text);
+            match fact.command {
+                Some(command) => card.fact(fact.label, value.then_command(command)),
+                None => card.fact(fact.label, value),
+            }
         }
-        if findings.len() > shown {
-            line(text, 2, &format!("{} more; use --all to list them", findings.len() - shown), style);
+        card
+    }
+
+    fn add_hint(&mut self) {
+        if let Some(hint) = words::unverified_remedy(self.answer.listed()) {
+            self.cards.push(Card::of_sentences([format!("Hint: {hint}")]));
         }
-        text.push('\n');
+    }
+
+    /// Adds the findings that are not about counts, under their headings.
+    pub fn add_findings<'f>(&mut self, findings: impl IntoIterator<Item = &'f Finding>, lists_all: bool) {
+        let heading = |finding: &Finding| words::heading(finding.kind);
+        let mut findings: Vec<&Finding> = findings.into_iter().collect();
+        findings.sort_by_key(|finding| heading(finding));
+        for findings in findings.chunk_by(|a, b| heading(a) == heading(b)) {
+            let mut card = Card::new(format!("{}:", findings.first().map_or("", |finding| heading(finding))));
+            let shown = if lists_all { findings.len() } else { MAX_FINDINGS };
+            for finding in findings.iter().take(shown) {
+                card.member(Card::signed(Sign::Warning, words::finding_among(finding, self.names())));
+            }
+            if findings.len() > shown {
+                card.sentences(format!("{} more; use --all to list them", findings.len() - shown));
+            }
+            self.cards.push(card);
+        }
+    }
+
+    fn details(&self) -> String {
+        let TextOptions { lists_all, is_verbose, .. } = self.options;
+        self.answer.scoped_verdict().details_in(VerdictContext { lists_all, is_verbose })
+    }
+
+    /// Appends what a reader needs to know about the cards of the faults.
+    fn with_legend(&self, mut totals: String) -> String {
+        if self.has_star {
+            totals += " A * marks a wrong count.";
+        }
+        if self.unexplained > 0 {
+            totals += &format!(" `audit --all` or `audit JOB` explains {}.", counted(self.unexplained, "more fault"));
+        }
+        totals
     }
 }
 
-/// Returns the last lines of the report.
-pub fn verdict(verdict: ScopedVerdict<'_>, style: &Style) -> String {
-    let mut text = String::new();
-    for sentences in verdict.lines() {
-        line(&mut text, 0, &sentences, style);
-    }
-    text
-}
-
-/// Adds sentences in wrapped lines. A line without an indent is wrapped only on a terminal.
-pub(super) fn line(text: &mut String, indent: usize, words: &str, style: &Style) {
-    let longest = if indent == 0 && style.width.is_none() { usize::MAX } else { MAX_WIDTH };
-    let width = style.width.map_or(longest, |width| width.min(longest)).saturating_sub(indent).max(20);
-    for line in wrapped(&with_unbreakable_commands(&visible(words)), Some(width)) {
-        let _ = writeln!(text, "{:indent$}{}", "", line.replace('\u{a0}', " "));
-    }
-}
-
-/// Replaces the spaces between backticks with no-break spaces. People copy commands, so each must stay on one line.
-fn with_unbreakable_commands(text: &str) -> String {
-    let mut parts: Vec<String> = text.split('`').map(str::to_owned).collect();
-    for command in parts.iter_mut().skip(1).step_by(2) {
-        *command = command.replace(' ', "\u{a0}");
-    }
-    parts.join("`")
+fn entry_cells(row: EntryRow) -> Vec<Cell> {
+    let mark = Cell::toned(if row.is_marked { ">" } else { "" }, Tone::Bad);
+    let tone = if row.is_marked { Tone::Heading } else { Tone::Plain };
+    let mut cells =
+        vec![mark, Cell::toned(row.index, tone), Cell::term(row.term), Cell::toned(row.what_happened, tone)];
+    cells.extend(row.counts.map(|count| match count {
+        RowCount::None => Cell::default(),
+        RowCount::Unknown => Cell::toned("?", Tone::Dim),
+        RowCount::Right(count) => count.into(),
+        RowCount::Wrong(count) => Cell::toned(count, Tone::Bad).starred(),
+    }));
+    cells
 }

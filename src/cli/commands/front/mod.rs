@@ -10,7 +10,7 @@ use std::path::Path;
 
 use clap::Args;
 use raftscope::audit::answer::json::AnswerJson;
-use raftscope::audit::report::{AuditVerdict, FailOn};
+use raftscope::audit::report::AuditVerdict;
 use raftscope::cluster::words::{counted, times};
 use raftscope::doctor::{DoctorReport, Problem};
 use raftscope::error::Error;
@@ -81,7 +81,7 @@ impl FrontPage {
             let answer = AuditAnswer::of_nothing(&path)?;
             match self.output.style.format {
                 Format::Table => {
-                    self.output.ready_text(&text::report(&answer, FailOn::default(), false, &self.output.style))?;
+                    self.output.cards(&text::report(&answer, text::TextOptions::default()))?;
                 }
                 _ => self.output.document(&AnswerJson::new(&answer))?,
             }
@@ -125,9 +125,9 @@ impl FrontPage {
         report.problems.retain(|problem| problem.check != Problem::WRONG_COUNT);
         let mut page = ProblemText::new(&report, &self.output.style);
         page.headlines(&report.incidents(true), "`raftscope doctor`");
-        let overview =
-            text::overview(audit, report.totals().open_words_with_incidents().as_deref(), &self.output.style);
-        self.output.ready_text(&(page.text + &overview))?;
+        let overview = text::overview(audit, report.totals().open_words_with_incidents().as_deref(), false);
+        self.output.ready_text(&page.text)?;
+        self.output.cards(&overview)?;
         // The overview has counted the wrong counts outside the filter.
         let unlisted = unlisted.saturating_sub(audit.report().wrong_outside_filter.len());
         if unlisted > 0 {
