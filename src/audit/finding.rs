@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
+use super::fault::table::is_entry;
 use super::fault::{Fault, FaultEnd, WrongCount};
 use super::mechanism::Mechanism;
 use crate::cluster::words::names::named_enum;
@@ -332,7 +333,7 @@ impl Finding {
 
     /// Returns false if the finding about a count only shows that its symptom was there by its index.
     pub(super) fn has_known_entry(&self) -> bool {
-        self.detail.is_some() || !self.at.is_state()
+        self.detail.is_some() || is_entry(&self.at)
     }
 
     /// Returns true if both findings say the same about one counter of their job.

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::steps::CountStep;
 use super::{Fault, FaultCause, FaultEnd, first_negatives};
 use crate::audit::finding::{Counter, Finding, Rule};
+use crate::audit::restore;
 use crate::replay::clock::EntryRef;
 use crate::types::Index;
 
@@ -60,8 +61,7 @@ impl Fault {
         entries.push(&self.since.at);
         entries.extend(causes);
         entries.extend(negatives.iter().skip(1).map(|finding| &finding.at));
-        // A state only shows that something had happened by its index, unless the finding knows what the entry did.
-        entries.retain(|at| !at.is_state() || negatives.iter().any(|finding| finding.at == **at));
+        entries.retain(|at| is_entry(at) || negatives.iter().any(|finding| finding.at == **at));
         entries
     }
 
@@ -108,7 +108,7 @@ impl<'f> FaultTable<'f> {
         let first = key_entries.iter().map(|at| at.index).min()?;
         let marked = match fault.first_negatives_of_children().first() {
             Some(negative) => Some(negative.at.index),
-            None => (!fault.since.at.is_state()).then_some(fault.since.at.index),
+            None => is_entry(&fault.since.at).then_some(fault.since.at.index),
         };
         let mut table = FaultTable { rows: Vec::new(), marked, omitted: None };
         let end = last_step(fault, steps, first);
@@ -120,7 +120,7 @@ impl<'f> FaultTable<'f> {
             table.add(fault, end, MAX_ROWS);
         }
         let limit = if fault.repeated_cause().is_some() { MAX_ROWS - 1 } else { MAX_ROWS };
-        let before = if fault.since.at.is_state() { None } else { comparable_step(fault, steps, first) };
+        let before = if is_entry(&fault.since.at) { comparable_step(fault, steps, first) } else { None };
         if let Some(before) = before {
             table.add(fault, before.clone(), limit);
         }
@@ -181,6 +181,11 @@ impl<'f> FaultTable<'f> {
     }
 }
 
+/// Returns false for a snapshot or a restored backup, which only shows what had happened by its index.
+pub(in crate::audit) fn is_entry(at: &EntryRef) -> bool {
+    !at.is_state() && !restore::is_at(at)
+}
+
 fn step_at(at: &EntryRef, steps: &BTreeMap<Index, CountStep>) -> CountStep {
     steps.get(&at.index).cloned().unwrap_or_else(|| without_counts(at))
 }
@@ -192,7 +197,7 @@ fn without_counts(at: &EntryRef) -> CountStep {
 /// Returns the entry that healed the fault, or else its last change after the entry `first`.
 fn last_step(fault: &Fault, steps: &BTreeMap<Index, CountStep>, first: Index) -> Option<CountStep> {
     let last = match &fault.until {
-        Some(FaultEnd::Entry(end)) if !end.at.is_state() => return Some(step_at(&end.at, steps)),
+        Some(FaultEnd::Entry(end)) if is_entry(&end.at) => return Some(step_at(&end.at, steps)),
         Some(FaultEnd::Entry(end)) => end.at.index,
         Some(FaultEnd::Between { between: (last, _) }) => *last,
         None => Index(u64::MAX),

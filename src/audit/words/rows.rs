@@ -6,7 +6,6 @@ use crate::audit::fault::steps::{ChildMoves, CountStep, StatusChange};
 use crate::audit::fault::table::{FaultRow, FaultTable, RowRole};
 use crate::audit::fault::{Fault, FaultCause};
 use crate::audit::finding::{Counter, Rule};
-use crate::audit::restore;
 use crate::entry::message_type::{number_of, numbers, short};
 use crate::fsm::id::Word;
 use crate::fsm::row::Children;
@@ -110,7 +109,7 @@ fn guilty_words(cause: &FaultCause, step: &CountStep, fault: &Fault) -> String {
         }
         Rule::DoublePending => "child registered, counted twice".to_owned(),
         Rule::ParentRecreated => removal_words(step).to_owned(),
-        Rule::StatusWithoutCount => "child changed, but no count did".to_owned(),
+        Rule::StatusWithoutCount => "child's change was not counted".to_owned(),
         Rule::ChildReregistered => "dead child registered again".to_owned(),
         Rule::LostParent => "child lost its ParentID".to_owned(),
         Rule::ReconcileMergedNamespaces | Rule::CollectedWhileCounted | Rule::Base | Rule::Unexplained => {
@@ -127,9 +126,6 @@ fn step_words(step: &CountStep, fault: &Fault) -> String {
     if let Some(moves) = &step.moves {
         return move_words(moves, step, fault);
     }
-    if restore::is_at(&step.at) {
-        return "backup restored".to_owned();
-    }
     if step.counts.is_none() && removes_parent(step, RowRole::Other, fault) {
         return removal_words(step).to_owned();
     }
@@ -141,6 +137,7 @@ fn step_words(step: &CountStep, fault: &Fault) -> String {
         Some(numbers::RECONCILE) => "summaries reconciled".to_owned(),
         Some(_) if is_collection(&step.at) => "garbage collection".to_owned(),
         _ if step.at.is_state() => "counts changed".to_owned(),
+        _ if step.is_change => format!("counts changed ({})", short(&step.at.entry)),
         _ => short(&step.at.entry).to_owned(),
     }
 }

@@ -4,6 +4,7 @@ mod command;
 mod compacted;
 mod count_story;
 mod count_tables;
+mod entry_table;
 mod findings;
 #[cfg(unix)]
 mod following;
