@@ -5,6 +5,7 @@ use std::{fmt, io};
 use raftscope::error::Error;
 use raftscope::evidence::EvidenceError;
 use raftscope::query::history::subject::MisspeltName;
+use raftscope::replay::JsonLogWithoutBase;
 use raftscope::rows::RowError;
 
 /// Says why a command has no answer. It prints as one line: the cause, and then each hint.
@@ -57,6 +58,12 @@ impl CommandError {
         self
     }
 
+    /// Adds a hint before all others.
+    pub fn with_first_hint(mut self, hint: String) -> Self {
+        self.hints.insert(0, hint);
+        self
+    }
+
     pub fn ends_with_question(&self) -> bool {
         self.to_string().ends_with('?')
     }
@@ -82,6 +89,12 @@ impl<E: Into<Error>> From<E> for CommandError {
         };
         let boxed = match boxed.downcast::<MisspeltName>() {
             Ok(name) => return without_hints(name.error, Some(Mistake::MisspeltInCluster { meant: name.meant })),
+            Err(boxed) => boxed,
+        };
+        let boxed = match boxed.downcast::<JsonLogWithoutBase>() {
+            Ok(log) => {
+                return without_hints(Error::OutOfEvidence(log.reason), None).with_hint(JsonLogWithoutBase::ADVICE);
+            }
             Err(boxed) => boxed,
         };
         let mistake = match boxed.downcast_ref() {

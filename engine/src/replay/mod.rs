@@ -78,7 +78,7 @@ use whatif::Altered;
 #[doc(hidden)]
 pub use infer::trial::TrialReader;
 #[doc(hidden)]
-pub use setup::COMPACTED_JSON_ADVICE;
+pub use setup::JsonLogWithoutBase;
 #[doc(hidden)]
 pub use states::OlderState;
 #[doc(hidden)]
@@ -198,13 +198,14 @@ impl ReplaySource {
 
     /// Brings a replay to its base. Returns `None` if the range is empty, which the notes explain.
     pub fn replay(self, plan: &ReplayPlan, notes: impl Notes) -> Result<Option<Replay>, Error> {
-        self.start(plan, StartOptions::default(), notes)
+        self.start(plan, StartOptions::default(), notes).map_err(JsonLogWithoutBase::into_public)
     }
 
     /// Brings a replay to its base, for subscribers that also read [`Subscriber::unreplayed`] entries. The range can
     /// begin and end before the base; [`Replay::state`] is then later than the range.
     pub fn replay_whole_log(self, plan: &ReplayPlan, notes: impl Notes) -> Result<Option<Replay>, Error> {
-        self.start(plan, StartOptions { lookback: Lookback::Entries, ..StartOptions::default() }, notes)
+        let options = StartOptions { lookback: Lookback::Entries, ..StartOptions::default() };
+        self.start(plan, options, notes).map_err(JsonLogWithoutBase::into_public)
     }
 }
 

@@ -14,16 +14,34 @@ use super::{
     committed, start,
 };
 use crate::entry::body::restart;
-use crate::error::Error;
+use crate::error::{Error, RoomError};
 use crate::evidence::snapshot::Integrity;
 use crate::evidence::{self, Damage, Evidence, EvidenceError, LogType, Scanned};
 use crate::types::Index;
 
-/// The error for a log in JSON that no snapshot precedes ends with this advice. A caller that knows a better remedy can
-/// put it first.
+/// The error for a log in JSON that no snapshot precedes. Such a log can also be an excerpt, so a caller may know a better
+/// remedy than [`JsonLogWithoutBase::ADVICE`].
 #[doc(hidden)]
-pub const COMPACTED_JSON_ADVICE: &str = "if a server has compacted this log, give its snapshots folder or a backup \
-                                         with --backup, or start from nothing with --allow-incomplete";
+#[derive(Debug, thiserror::Error)]
+#[error("{reason}; {}", Self::ADVICE)]
+pub struct JsonLogWithoutBase {
+    pub reason: String,
+}
+
+impl RoomError for JsonLogWithoutBase {}
+
+impl JsonLogWithoutBase {
+    pub const ADVICE: &str = "if a server has compacted this log, give its snapshots folder or a backup with --backup, \
+                              or start from nothing with --allow-incomplete";
+
+    /// Turns this error into [`Error::OutOfEvidence`], which the public API promises. Any other error stays as it is.
+    pub(super) fn into_public(error: Error) -> Error {
+        match error {
+            Error::Room(cause) if cause.is::<Self>() => Error::OutOfEvidence(cause.to_string()),
+            error => error,
+        }
+    }
+}
 
 impl ReplaySource {
     /// Brings a replay to its base. Returns `None` for an empty range, which the notes explain.
@@ -231,13 +249,11 @@ fn base_without_state(
     let first = evidence.log.bounds().map_or(last, |(first, _)| first);
     let text = format!("{path}: the log begins at index {first}, and no snapshot has the state before that entry");
     if !plan.from_nothing {
-        let advice = match evidence.log.facts().json {
-            Some(_) => COMPACTED_JSON_ADVICE,
-            None => {
-                "copy the server's snapshots folder as well, give a backup with --backup FILE, or start from nothing \
-                 with --allow-incomplete"
-            }
-        };
+        if evidence.log.facts().json.is_some() {
+            return Err(JsonLogWithoutBase { reason: text }.into());
+        }
+        let advice = "copy the server's snapshots folder as well, give a backup with --backup FILE, or start from \
+                      nothing with --allow-incomplete";
         return Err(Error::OutOfEvidence(format!("{text}; {advice}")));
     }
     notes.warn(format!("{text}; the replay starts from nothing, so counts and statuses may be wrong"));

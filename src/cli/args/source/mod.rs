@@ -29,7 +29,7 @@ use raftscope::evidence::Evidence;
 use raftscope::evidence::salvage::Carver;
 use raftscope::ledger::LedgerFile;
 use raftscope::query::compare::ServerLog;
-use raftscope::replay::{self, COMPACTED_JSON_ADVICE, Lookback, Purpose, Replay, StartOptions};
+use raftscope::replay::{self, Lookback, Purpose, Replay, StartOptions};
 pub use raftscope::run::input::is_log_or_ledger;
 use raftscope::run::input::{self, EvidenceChecks, IdentityChecks, Input, OpenedInput};
 
@@ -218,14 +218,9 @@ impl EvidenceSource {
 
     /// Adds the advice for a JSON log with gaps to an error that those gaps can have caused.
     pub fn with_advice_on_gaps(&self, error: CommandError) -> CommandError {
-        let (Error::OutOfEvidence(message), Some(advice)) = (&error.cause, self.advice_on_gaps()) else { return error };
+        let (Error::OutOfEvidence(_), Some(advice)) = (&error.cause, self.advice_on_gaps()) else { return error };
         // `--ignore-gaps` must come before `--allow-incomplete`, with which an excerpt seems to have no fault.
-        match message.strip_suffix(COMPACTED_JSON_ADVICE) {
-            Some(reason) => CommandError::out_of_evidence(reason.trim_end_matches("; "))
-                .with_hint(advice)
-                .with_hint(COMPACTED_JSON_ADVICE),
-            None => error.with_hint(advice),
-        }
+        error.with_first_hint(advice)
     }
 
     fn advice_on_gaps(&self) -> Option<String> {
