@@ -10,6 +10,8 @@ use std::path::{Path, PathBuf};
 use std::vec::IntoIter;
 
 use clap::{Arg, Command};
+use raftscope::ledger::LedgerFile;
+use raftscope::replay;
 use raftscope::replay::range::LogMoment;
 
 use super::guess::words;
@@ -171,7 +173,10 @@ impl Arguments {
             }
             _ => return false,
         };
-        is_log_or_ledger(path) || raftscope::replay::open(path).is_err_and(|error| error.is_search_cut_short())
+        match replay::open(path) {
+            Ok(_) => true,
+            Err(error) => error.is_search_cut_short() || !matches!(LedgerFile::open(path), Ok(None)),
+        }
     }
 }
 
