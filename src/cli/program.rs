@@ -7,6 +7,7 @@ use super::args::flags::MessageFlags;
 use super::args::help;
 use super::args::invocation::Invocation;
 use super::args::selection::filter_of;
+use super::args::traits::{self, CommandTraits};
 use super::error::CommandError;
 use super::output::exit::Exit;
 use super::output::terminal::Reporter;
@@ -64,15 +65,18 @@ impl From<FrontPageCli> for Cli {
     }
 }
 
-/// Declares the enum of commands, and a `run` that calls the `run` of each.
+/// Declares the enum of commands, the list of their traits, and a `run` that calls the `run` of each.
 macro_rules! commands {
-    ($($(#[$attribute:meta])? $name:ident($command:ty),)*) => {
+    ($($(#[$attribute:meta])? $name:ident($command:ty) => $traits:expr,)*) => {
         #[derive(Debug, Subcommand)]
         pub enum Commands {
             $($(#[$attribute])? $name($command),)*
         }
 
         impl Commands {
+            /// The traits of all commands, and of the front page.
+            pub const TRAITS: &[CommandTraits] = &[$($traits,)*];
+
             pub fn run(self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
                 match self {
                     $(Commands::$name(command) => command.run(invocation, reporter),)*
@@ -83,34 +87,34 @@ macro_rules! commands {
 }
 
 commands! {
-    Doctor(commands::doctor::DoctorCommand),
-    Audit(commands::audit::AuditCommand),
-    Record(commands::record::RecordCommand),
-    History(commands::history::HistoryCommand),
-    Why(commands::why::WhyCommand),
-    Spec(commands::spec::SpecCommand),
+    Doctor(commands::doctor::DoctorCommand) => traits::DOCTOR,
+    Audit(commands::audit::AuditCommand) => traits::AUDIT,
+    Record(commands::record::RecordCommand) => traits::RECORD,
+    History(commands::history::HistoryCommand) => traits::HISTORY,
+    Why(commands::why::WhyCommand) => traits::WHY,
+    Spec(commands::spec::SpecCommand) => traits::SPEC,
     #[command(alias = "_state")]
-    State(commands::state::StateCommand),
-    At(commands::at::AtCommand),
-    Ui(commands::ui::UiCommand),
+    State(commands::state::StateCommand) => traits::STATE,
+    At(commands::at::AtCommand) => traits::AT,
+    Ui(commands::ui::UiCommand) => traits::UI,
     #[command(alias = "_logs")]
-    Logs(commands::logs::LogsCommand),
-    Timeline(commands::timeline::TimelineCommand),
-    Diff(commands::diff::DiffCommand),
-    Find(commands::find::FindCommand),
+    Logs(commands::logs::LogsCommand) => traits::LOGS,
+    Timeline(commands::timeline::TimelineCommand) => traits::TIMELINE,
+    Diff(commands::diff::DiffCommand) => traits::DIFF,
+    Find(commands::find::FindCommand) => traits::FIND,
     #[command(mut_arg("filter", |arg| arg.value_parser(filter_of(StatusOwner::Restart))))]
-    Restarts(commands::restarts::RestartsCommand),
-    Compare(commands::compare::CompareCommand),
-    Report(commands::report::ReportCommand),
-    Export(commands::export::ExportCommand),
-    Info(commands::info::InfoCommand),
-    Rules(commands::rules::RulesCommand),
-    Completions(commands::completions::CompletionsCommand),
-    Man(commands::man::ManCommand),
+    Restarts(commands::restarts::RestartsCommand) => traits::RESTARTS,
+    Compare(commands::compare::CompareCommand) => traits::COMPARE,
+    Report(commands::report::ReportCommand) => traits::REPORT,
+    Export(commands::export::ExportCommand) => traits::EXPORT,
+    Info(commands::info::InfoCommand) => traits::INFO,
+    Rules(commands::rules::RulesCommand) => traits::RULES,
+    Completions(commands::completions::CompletionsCommand) => traits::COMPLETIONS,
+    Man(commands::man::ManCommand) => traits::MAN,
     #[command(hide = true)]
-    Watch(legacy::audit::WatchCommand),
+    Watch(legacy::audit::WatchCommand) => traits::WATCH,
     #[command(hide = true)]
-    Blame(legacy::blame::BlameCommand),
+    Blame(legacy::blame::BlameCommand) => traits::BLAME,
     #[command(skip)]
-    FrontPage(commands::front::FrontPage),
+    FrontPage(commands::front::FrontPage) => traits::FRONT_PAGE,
 }

@@ -10,7 +10,7 @@ use super::flags::MessageFlags;
 use super::invocation::Invocation;
 use super::source::live::ClusterTarget;
 use super::source::options;
-use super::traits::{self, CommandTraits};
+use super::traits;
 use super::{guess, help, usage, zone};
 use crate::cli::error::CommandError;
 use crate::cli::program::{Cli, Commands, FrontPageCli};
@@ -69,7 +69,10 @@ impl ParsedLine {
     fn parse(words: &[impl AsRef<OsStr>], grammar: Command) -> Result<Self, ParseError> {
         let matches = grammar.try_get_matches_from(words).map_err(ParseError::Clap)?;
         let (name, command_matches) = matches.subcommand().unwrap_or((traits::FRONT_PAGE.name, &matches));
-        let invocation = Invocation::new(CommandTraits::of(name).unwrap_or(traits::FRONT_PAGE), command_matches);
+        let Some(command_traits) = Commands::TRAITS.iter().find(|command| command.name == name) else {
+            return Err(ParseError::Conflict(CommandError::internal(format!("the command `{name}` has no traits"))));
+        };
+        let invocation = Invocation::new(*command_traits, command_matches);
         options::check_line(&invocation, command_matches).map_err(ParseError::Conflict)?;
         let cluster = ClusterTarget::of(command_matches);
         let Cli { messages, command } = typed_options(&matches).map_err(ParseError::Clap)?;

@@ -1,4 +1,4 @@
-//! The ways in which the commands differ, as one constant for each command.
+//! The ways in which the commands differ, as one constant for each command. `program.rs` assigns them.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CommandTraits {
@@ -109,36 +109,3 @@ pub const RULES: CommandTraits = usual("rules");
 pub const COMPLETIONS: CommandTraits = usual("completions");
 pub const MAN: CommandTraits = usual("man");
 pub const BLAME: CommandTraits = usual("blame");
-
-/// All commands, in the order in which a message lists them.
-pub const COMMANDS: [CommandTraits; 23] = [
-    AUDIT,
-    STATE,
-    LOGS,
-    TIMELINE,
-    DOCTOR,
-    HISTORY,
-    WHY,
-    FIND,
-    SPEC,
-    REPORT,
-    INFO,
-    EXPORT,
-    RESTARTS,
-    RECORD,
-    WATCH,
-    AT,
-    UI,
-    DIFF,
-    COMPARE,
-    RULES,
-    COMPLETIONS,
-    MAN,
-    BLAME,
-];
-
-impl CommandTraits {
-    pub fn of(name: &str) -> Option<Self> {
-        COMMANDS.into_iter().find(|command| command.name == name)
-    }
-}

@@ -13,9 +13,10 @@ use super::{EvidenceSource, SourceKind, pipe};
 use crate::cli::args::invocation::Invocation;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
-use crate::cli::args::traits::{self, COMMANDS, CommandTraits};
+use crate::cli::args::traits::{self, CommandTraits};
 use crate::cli::error::{CommandError, Mistake, OperandError};
 use crate::cli::output::terminal::Reporter;
+use crate::cli::program::Commands;
 
 /// The part of a command line that says where the evidence is.
 pub struct SourceRequest<'r> {
@@ -149,7 +150,7 @@ fn refuse_misplaced_ledger(input: &Input, command: CommandTraits) -> Result<(), 
 }
 
 fn refusal_of_ledger(path: &Path) -> CommandError {
-    let readers = COMMANDS.iter().filter(|command| command.reads_ledger);
+    let readers = Commands::TRAITS.iter().filter(|command| command.reads_ledger && **command != traits::FRONT_PAGE);
     let mut others: Vec<_> = readers.map(|command| command.name).collect();
     let last = others.pop().unwrap_or_default();
     CommandError::from(OperandError {
