@@ -3,32 +3,19 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Path, PathBuf};
 
 use regex_lite::Regex;
 
 use crate::support::declared;
+use crate::support::files::repository_files;
 use crate::support::run::raftscope;
 use crate::support::source::read_code;
 
 /// These name a form of the command line, and are not meant to be typed.
 const GENERAL_FORMS: [&str; 5] = ["PATH", "COMMAND --help", "COMMAND -h", "help COMMAND", "audit --db"];
 
-fn files_below(folder: &Path, extension: &str) -> Vec<PathBuf> {
-    let mut files = Vec::new();
-    for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(folder)).unwrap() {
-        let path = entry.unwrap().path();
-        if path.is_dir() {
-            files.extend(files_below(&path, extension));
-        } else if path.extension().is_some_and(|found| found == extension) {
-            files.push(path);
-        }
-    }
-    files
-}
-
 fn snapshots() -> Vec<String> {
-    let files = files_below(Path::new("tests/suite"), "snap");
+    let files = repository_files(&["tests/suite"], &["snap"]);
     files.iter().map(|file| fs::read_to_string(file).unwrap()).collect()
 }
 
@@ -63,7 +50,7 @@ fn each_suggested_command_is_accepted() {
     }
     // A message with a placeholder is complete only in an answer.
     let in_message = Regex::new(r"`raftscope ([^`{\\]+)`").unwrap();
-    for file in ["src", "engine/src"].iter().flat_map(|folder| files_below(Path::new(folder), "rs")) {
+    for file in repository_files(&["src", "engine/src"], &["rs"]) {
         if !file.ends_with("tests.rs") && fs::read_to_string(&file).unwrap().contains("`raftscope ") {
             let code = read_code(&file);
             lines.extend(suggested_in(code.split("\nmod tests {").next().unwrap(), &in_message));

@@ -15,6 +15,7 @@ use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 
 use crate::support::archives::unpack_into;
 use crate::support::commands::{copy_tree, fixture, run_to};
+use crate::support::files::repository_files;
 use crate::support::run::raftscope;
 use crate::support::source::read_code;
 
@@ -22,26 +23,9 @@ fn root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// The files below these folders that have one of these extensions.
-fn files_below(folders: &[&str], extensions: &[&str]) -> Vec<PathBuf> {
-    let mut folders: Vec<_> = folders.iter().map(|folder| root().join(folder)).collect();
-    let mut files = Vec::new();
-    while let Some(folder) = folders.pop() {
-        for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
-            if path.is_dir() {
-                folders.push(path);
-            } else if extensions.iter().any(|wanted| path.extension().unwrap_or_default() == *wanted) {
-                files.push(path);
-            }
-        }
-    }
-    files.sort();
-    files
-}
-
 /// README.md, CONTRIBUTING.md and every page below `docs/`.
 fn manual() -> Vec<PathBuf> {
-    let mut pages = files_below(&["docs"], &["md"]);
+    let mut pages = repository_files(&["docs"], &["md"]);
     pages.splice(0..0, ["README.md", "CONTRIBUTING.md"].map(|page| root().join(page)));
     pages
 }
@@ -49,7 +33,7 @@ fn manual() -> Vec<PathBuf> {
 /// The manual, the changelog, and the pages that describe single folders.
 fn all_pages() -> Vec<PathBuf> {
     let others = ["CHANGELOG.md", "fuzz/README.md", "nomad-restart/README.md"].map(|page| root().join(page));
-    [manual(), others.to_vec(), files_below(&["deploy", "fixtures"], &["md"])].concat()
+    [manual(), others.to_vec(), repository_files(&["deploy", "fixtures"], &["md"])].concat()
 }
 
 fn read(page: &str) -> String {
@@ -354,7 +338,7 @@ fn every_link_leads_to_its_file_and_heading() {
         }
     }
     assert!(broken.is_empty(), "these links are broken:\n{}", broken.join("\n"));
-    for file in files_below(&["docs"], &["md", "png"]) {
+    for file in repository_files(&["docs"], &["md", "png"]) {
         assert!(linked.contains(&file.canonicalize().unwrap()), "no page links to {}", file.display());
     }
 }
@@ -373,7 +357,7 @@ fn every_file_that_the_manual_names_exists() {
 
 /// The source of the program as one line. Strings that continue on the next line are joined.
 fn source_text() -> String {
-    let files = files_below(&["src", "engine/src", "client/src"], &["rs"]);
+    let files = repository_files(&["src", "engine/src", "client/src"], &["rs"]);
     let files = files.iter().filter(|file| !file.ends_with("tests.rs"));
     let text: String = files.map(|file| read_code(file)).collect();
     text.split_whitespace().filter(|word| *word != "\\").collect::<Vec<_>>().join(" ")

@@ -11,6 +11,7 @@ pub mod declared;
 pub mod dice;
 pub mod doctor_json;
 pub mod fact_tally;
+pub mod files;
 pub mod findings;
 pub mod memo;
 pub mod memory;

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::laws::support::answer::{items, text};
 use crate::laws::support::ledger::StoredLedger;
-use crate::laws::support::selection::files_below;
+use crate::support::files::files_below;
 use crate::support::run::send_signal;
 
 const PATIENCE: Duration = Duration::from_secs(120);

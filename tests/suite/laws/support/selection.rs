@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::support::cases::{fixture, fixtures};
+use crate::support::files::files_below;
 use crate::support::full;
 use crate::support::recordings::logs;
 
@@ -94,13 +95,6 @@ pub fn small_recordings(limit: u64) -> Vec<PathBuf> {
     }
     paths.sort();
     paths
-}
-
-pub fn files_below(path: &Path) -> Vec<PathBuf> {
-    if !path.is_dir() {
-        return vec![path.to_owned()];
-    }
-    fs::read_dir(path).unwrap().flat_map(|entry| files_below(&entry.unwrap().path())).collect()
 }
 
 /// Estimates the size of a recording as an archive. A raft directory shrinks to about a twelfth.
