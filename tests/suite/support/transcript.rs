@@ -51,12 +51,15 @@ pub fn portable(text: &str) -> String {
         let target = regex_lite::escape(env!("CARGO_TARGET_TMPDIR"));
         Regex::new(&format!(r"(?:{target}|{system})/\.tmp[0-9A-Za-z]{{6}}")).unwrap()
     });
-    static VERSION: LazyLock<Regex> =
-        LazyLock::new(|| Regex::new(&format!(r"\b{}\b", regex_lite::escape(env!("CARGO_PKG_VERSION")))).unwrap());
+    // Nomad has had the same version numbers. Ours follows the program's name, or is the version of a tool in SARIF.
+    static VERSION: LazyLock<Regex> = LazyLock::new(|| {
+        let version = regex_lite::escape(env!("CARGO_PKG_VERSION"));
+        Regex::new(&format!(r#"(raftscope |"name": "raftscope",\s+"version": "){version}\b"#)).unwrap()
+    });
 
     let text = text.replace(&format!("{}/", cases::fixtures().display()), "");
     let text = TEMPORARY_FOLDER.replace_all(&text, "TMP");
-    VERSION.replace_all(&text, "VERSION").into_owned()
+    VERSION.replace_all(&text, "${1}VERSION").into_owned()
 }
 
 /// These methods shorten an output for a snapshot, and add the shell's way to do that to its command line.
@@ -167,4 +170,13 @@ fn transcribe(lines: &[&str], execute: impl Fn(&[String]) -> Output) -> String {
         text += &output.to_string();
     }
     text
+}
+
+#[test]
+fn only_our_own_version_is_replaced() {
+    let version = env!("CARGO_PKG_VERSION");
+    assert_eq!(
+        portable(&format!("raftscope {version}, Nomad {version}")),
+        format!("raftscope VERSION, Nomad {version}")
+    );
 }
