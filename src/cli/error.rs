@@ -18,7 +18,7 @@ pub struct CommandError {
     hints: Vec<String>,
 }
 
-/// What is wrong with an operand.
+/// What is wrong with the operands or the options.
 #[derive(Clone, Debug)]
 pub enum Mistake {
     /// There are more operands than the command takes.
@@ -33,6 +33,8 @@ pub enum Mistake {
     MisspeltInCluster { meant: String },
     /// This path holds no evidence, or does not exist.
     NotEvidence { path: String },
+    /// An option needs `--db`, which is missing.
+    MissingLedger,
 }
 
 impl CommandError {

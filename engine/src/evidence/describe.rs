@@ -31,8 +31,16 @@ const TOKEN_HINT: &str = "; to take a backup, NOMAD_TOKEN must be a management t
 const NO_LOG: &str = "no raft log in this";
 
 pub(super) fn no_log_in(dir: &Dir) -> String {
-    let what = if matches!(dir, Dir::Disk(_)) { "directory" } else { "archive" };
-    format!("{NO_LOG} {what}; {ADVICE}")
+    format!("{NO_LOG} {}; {ADVICE}", noun(dir))
+}
+
+/// Works like [`no_log_in`], for a folder with an archive that has no log either.
+pub(super) fn no_log_in_either(dir: &Dir, archive: &str) -> String {
+    format!("{NO_LOG} {}, nor in {archive}; {ADVICE}", noun(dir))
+}
+
+fn noun(dir: &Dir) -> &'static str {
+    if matches!(dir, Dir::Disk(_)) { "directory" } else { "archive" }
 }
 
 /// Returns true if the detail of an error comes from [`no_log_in`].

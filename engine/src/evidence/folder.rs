@@ -12,7 +12,7 @@
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 
-use super::describe::no_log_in;
+use super::describe::{no_log_in, no_log_in_either, says_no_log};
 use super::json::TypeNumber;
 use super::listed::bundle;
 use super::locate::{LocateFailure, LocateResult, Located};
@@ -350,6 +350,9 @@ impl<'r> Folder<'r> {
             (Some(closed), _) if *closed == self.root.shown() => PERMISSION_DENIED.into(),
             (Some(closed), _) => format!("no raft log in what may be read here; {closed}: {PERMISSION_DENIED}"),
             (None, None) if !limits.is_empty() => format!("the part that was read has no raft log; {limits}"),
+            (None, Some(EvidenceError::NotEvidence { path, detail })) if says_no_log(detail) => {
+                no_log_in_either(self.root, path)
+            }
             (None, Some(refusal)) => format!("{} ({refusal})", no_log_in(self.root)),
             (None, None) => no_log_in(self.root),
         })

@@ -23,6 +23,7 @@ use raftscope::replay::range::LogMoment;
 use raftscope::replay::{self, Replay, ReplayPlan, ReplaySource};
 use raftscope::types::{JobKey, suggest};
 
+use super::guess::can_be_name;
 use super::operands::Operands;
 use super::paths::one_path;
 use super::source::is_log_or_ledger;
@@ -254,7 +255,15 @@ fn is_lone_path(operand: &Path) -> bool {
     }
     // A folder without evidence, such as one with a job's files, does not hide the job that it is named after.
     let is_file = operand.exists() && !operand.is_dir();
-    is_file || holds_evidence(operand) || replay::open(current_dir).is_err()
+    if is_file || holds_evidence(operand) {
+        return true;
+    }
+    match replay::open(current_dir) {
+        Ok(_) => false,
+        // The user then needs the error that lists the logs in the current directory.
+        Err(error) if error.is_search_cut_short() => !can_be_name(&operand.to_string_lossy()),
+        Err(_) => true,
+    }
 }
 
 /// Returns true if the path holds evidence, even if that is damaged.

@@ -11,6 +11,7 @@ mod folders;
 mod guidance;
 #[cfg(unix)]
 mod help_examples;
+mod hints;
 #[cfg(unix)]
 mod interrupted;
 mod job_operand;

@@ -72,6 +72,7 @@ pub fn explain_failure(error: CommandError, arguments: &Arguments, program: &Com
     let hint = match mistake {
         Mistake::MisspeltInCluster { meant } => suggest_name(&error, &meant, line, program),
         Mistake::NotEvidence { path } => suggest_cluster(&path, line, program),
+        Mistake::MissingLedger => files::suggest_ledger(line, program),
         _ => None,
     };
     match hint {

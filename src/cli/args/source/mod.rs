@@ -192,6 +192,8 @@ impl EvidenceSource {
             }
             return Ok(None);
         };
+        // `--db` refuses `--salvage`.
+        replay.suggests_salvage &= !self.invocation.has(OptionId::Db);
         if is_whole_log {
             selection.filter.check(&replay.evidence)?;
         }

@@ -19,7 +19,7 @@ use crate::cli::args::operands::OperandForm;
 use crate::cli::args::source::live::LiveNeed;
 use crate::cli::args::source::verdict::Verdict;
 use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest, ledger};
-use crate::cli::error::CommandError;
+use crate::cli::error::{CommandError, Mistake};
 use crate::cli::legacy::preview::ReconcilePreview;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
@@ -42,7 +42,7 @@ struct AuditOutcome {
 impl AuditCommand {
     pub fn run(mut self, invocation: &Invocation, reporter: &Reporter) -> Result<Exit, CommandError> {
         if self.fail_on == FailOn::New && self.db.is_none() {
-            return Err(missing_ledger(&self.paths, invocation));
+            return Err(missing_ledger(&self.paths));
         }
         self.selection.add_namespace(&self.namespace);
         let request = SourceRequest::new(invocation, &self.replay, &self.paths, OperandForm::JobAndServers);
@@ -128,8 +128,8 @@ impl AuditCommand {
 }
 
 /// Returns the error for `--fail-on new` without `--db`.
-fn missing_ledger(operands: &[PathBuf], invocation: &Invocation) -> CommandError {
-    let error = CommandError::usage(
+fn missing_ledger(operands: &[PathBuf]) -> CommandError {
+    let mut error = CommandError::usage(
         "--fail-on new needs --db, because only a ledger remembers which faults earlier runs have reported",
     );
     let is_ledger = |path: &&PathBuf| path.is_file() && matches!(LedgerFile::open(path), Ok(Some(_)));
@@ -137,14 +137,8 @@ fn missing_ledger(operands: &[PathBuf], invocation: &Invocation) -> CommandError
         let option = format!("--db {}", quote(&ledger.to_string_lossy()));
         return error.with_hint(format!("write `{option}`, and give a server's log as PATH"));
     }
-    let mut command = "raftscope audit --fail-on new --db ledger.db".to_owned();
-    if invocation.has(OptionId::IgnoreGaps) {
-        command += " --ignore-gaps";
-    }
-    for operand in operands {
-        command += &format!(" {}", quote(&operand.to_string_lossy()));
-    }
-    error.with_hint(format!("add it, as in `{command}`"))
+    error.mistake = Some(Mistake::MissingLedger);
+    error
 }
 
 /// Suggests auditing one path alone, if several paths gave no answer and one of them has a snapshot but no log.

@@ -12,5 +12,5 @@ mod suggestion;
 pub(super) use commands::{correct_command, correct_question};
 pub(super) use diff::correct_range;
 pub(super) use operands::correct_operand;
-pub(super) use options::correct_filter;
+pub(super) use options::{correct_filter, suggest_ledger};
 pub use options::{correct_moment_option, correct_options};

@@ -44,6 +44,13 @@ pub fn correct_filter(line: &TypedLine, program: &Command) -> Option<CommandErro
     None
 }
 
+/// Returns the advice to add `--db` to a line, unless another of its options excludes a ledger.
+pub fn suggest_ledger(line: &TypedLine, program: &Command) -> Option<String> {
+    let mut line = line.clone();
+    line.options.push(TypedOption::new("db", Some("ledger.db")));
+    Some(format!("add it, as in `{}`", command_line(&line, program)?))
+}
+
 /// Returns the advice for options of other tools that the typed command has under another name, such as `-n prod`,
 /// `--tail 5`, `--junit` and `-o report.xml`.
 pub fn correct_options(line: &TypedLine, program: &Command) -> Option<String> {
