@@ -103,7 +103,7 @@ impl<R: ?Sized> Field<R> {
         self
     }
 
-    /// Lets [`RowWriter::on_one_line`] shorten the cells of this field.
+    /// Lets a narrow terminal shorten the long names in this field.
     #[doc(hidden)]
     pub const fn clipped(mut self, clip: Clip) -> Self {
         self.clip = Some(clip);
@@ -161,6 +161,12 @@ impl Cell {
         Cell { text: time.map(|time| times::rfc3339(time, Some(3))).unwrap_or_default(), time, ..Cell::default() }
     }
 
+    /// Makes a terminal show this time in place of the text, as for [`Cell::time`].
+    #[doc(hidden)]
+    pub fn at(self, time: Option<Timestamp>) -> Self {
+        Cell { time, ..self }
+    }
+
     /// Puts a `*` after the text. It goes into the gap between the columns, so that digits stay aligned.
     #[doc(hidden)]
     pub fn starred(self) -> Self {
@@ -202,8 +208,9 @@ impl<'w, R: JsonRow + ?Sized> RowWriter<'w, R> {
                 Target::Csv(Box::new(csv::CsvRows::new(keys, out)))
             }
             Format::Table => {
-                let headings = fields.iter().filter(|field| field.is_in_table()).map(|field| field.heading);
-                Target::Table(table::Table::new(style, headings.collect(), out))
+                let shown = fields.iter().filter(|field| field.is_in_table());
+                let table = table::Table::new(style, shown.clone().map(|field| field.heading).collect(), out);
+                Target::Table(table.with_clips(shown.map(|field| field.clip)))
             }
             _ => Target::Json(json::JsonRows::new(style, out)),
         };
@@ -214,8 +221,7 @@ impl<'w, R: JsonRow + ?Sized> RowWriter<'w, R> {
     #[doc(hidden)]
     pub fn on_one_line(mut self, width: Option<usize>) -> Self {
         if let Target::Table(table) = &mut self.target {
-            let shown = self.fields.iter().filter(|field| field.is_in_table());
-            table.keep_on_one_line(width, shown.map(|field| field.clip));
+            table.keep_on_one_line(width);
         }
         self
     }

@@ -15,6 +15,7 @@ use raftscope::query::history::senders::Senders;
 use raftscope::query::history::subject::Subject;
 use raftscope::query::history::why::EntrySender;
 use raftscope::query::questions::find::{Finder, FoundValue};
+use raftscope::render::table::Clip;
 use raftscope::render::{Cell, Field};
 use raftscope::replay::base::Base;
 use raftscope::replay::clock::EntryRef;
@@ -55,10 +56,10 @@ static FIELDS: &[Field<Hit>] = &[
     Field::number("Index", "index"),
     Field::number("Term", "term").spare().shown(|hit| Cell::term(hit.at.term)),
     Field::text("Entry", "entry").shown(|hit| short(&hit.at.entry).into()),
-    Field::text("Table", "table"),
-    Field::text("Row", "row"),
+    Field::text("Table", "table").spare(),
+    Field::text("Row", "row").clipped(Clip::Middle),
     Field::text("Value", "value").shown(|hit| String::from_utf8_lossy(&hit.output.value.0).into()),
-    Field::text("By", "by"),
+    Field::text("By", "by").spare(),
 ];
 
 /// Find the entry at which a jq expression first became true.

@@ -15,7 +15,7 @@ use crate::cli::output::terminal::Reporter;
 const SWITCH: Field<RuleRow> = Field::text("Switch", "switch");
 const SINCE: Field<RuleRow> = Field::text("Since", "since").shown(|row| row.since.join(", ").into());
 const PULL_REQUESTS: Field<RuleRow> =
-    Field::text("Pull requests", "pull_requests").shown(|row| row.pull_requests.join(", ").into());
+    Field::text("Pull requests", "pull_requests").spare().shown(|row| row.pull_requests.join(", ").into());
 const WHAT: Field<RuleRow> = Field::text("What", "summary");
 
 static NO_VERSION: &[Field<RuleRow>] = &[SWITCH, SINCE, PULL_REQUESTS, WHAT];

@@ -13,6 +13,7 @@ use raftscope::fsm::state::State;
 use raftscope::ledger::LedgerFile;
 use raftscope::query::filter::{EntryType, Facts, JobFact, carried};
 use raftscope::query::questions::timeline::{JobView, TimelineRow, all_jobs, changed_jobs, differing_jobs};
+use raftscope::render::table::Clip;
 use raftscope::render::{Cell, Field, Tone};
 use raftscope::replay::base::Base;
 use raftscope::replay::clock::{EntryRef, EntryTime};
@@ -62,7 +63,7 @@ const fn fields(has_children: bool) -> [Field<ListedRow>; 14] {
         Field::hidden("time"),
         Field::text("Entry", "entry").spare().shown(|ListedRow { row, .. }| short(&row.entry).into()),
         Field::hidden("namespace"),
-        Field::text("Job", "job").shown(|ListedRow { row, .. }| job_name(&row.job).into()),
+        Field::text("Job", "job").clipped(Clip::Middle).shown(|ListedRow { row, .. }| job_name(&row.job).into()),
         Field::text("Status", "status").shown(|ListedRow { row, .. }| match &row.view {
             Some(view) => view.status.as_str().into(),
             None => Cell::toned("(gone)", Tone::Dim),

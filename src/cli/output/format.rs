@@ -9,6 +9,7 @@ use raftscope::entry::redact::Redactor;
 use raftscope::error::Error;
 use raftscope::query::history::SecretValues;
 use raftscope::render::card::{self, Card};
+use raftscope::render::table::StreamedRow;
 use raftscope::render::text::{brief, hanging, visible};
 use raftscope::render::{self, Field, Format, JsonRow, RowWriter, Style};
 use raftscope::replay::Replay;
@@ -173,6 +174,11 @@ impl Output {
 
     pub fn cards(&self, cards: &[Card]) -> Result<(), Error> {
         self.ready_text(&card::text(cards, &self.style))
+    }
+
+    /// Prints a row of a command that follows a server, with `last_cell` at its end.
+    pub fn streamed_row(&self, row: StreamedRow<'_>, last_cell: &str) -> Result<(), Error> {
+        self.ready_text(&row.ending_with(last_cell))
     }
 
     /// Prints lines fitted to the terminal, where IDs and times are shortened.

@@ -1,26 +1,33 @@
 //! Implements `--format table`.
 //!
 //! `Table` buffers the first rows to measure the columns, and then chooses a layout. On a terminal, `terminal.rs` fits
-//! the table to the available width by wrapping its cells, and `one_line.rs` by shortening them. For a pipe or a file,
-//! `piped.rs` writes one line for each row and shortens nothing.
+//! the table to the available width by wrapping its cells with `words.rs`, and `one_line.rs` by shortening names with
+//! `clip.rs`. For a pipe or a file, `piped.rs` writes one line for each row and shortens nothing. `streamed.rs` lays out
+//! the rows that cannot wait for a `Table`.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::io::Write;
 
 use unicode_width::UnicodeWidthStr;
 
 use super::text::{brief, is_printable_ascii, visible, wrapped};
-use super::{Cell, Style, Tone, io, wrap};
+use super::{Cell, Style, Tone, io};
 use crate::cluster::words::times::TimeStyle;
 use crate::error::Error;
 
+mod clip;
 mod one_line;
 mod piped;
+mod streamed;
 mod terminal;
+mod words;
 
 #[doc(hidden)]
-pub use one_line::Clip;
+pub use clip::Clip;
 use one_line::OneLineLayout;
+#[doc(hidden)]
+pub use streamed::StreamedRow;
 use terminal::TerminalLayout;
 
 /// The space between two columns.
@@ -51,6 +58,11 @@ impl Heading {
     pub const fn spare(self) -> Self {
         Heading { is_spare: true, ..self }
     }
+
+    /// Returns what the column is called outside the line of headings.
+    fn label(self) -> &'static str {
+        if self.text.trim().is_empty() { "Remarks" } else { self.text }
+    }
 }
 
 /// A heading, and the widths that the cells below it need.
@@ -60,7 +72,8 @@ struct Column {
     widest_cell: usize,
     /// The width of the column in a pipe. It ignores cells that are wider than [`piped::WIDEST_ALIGNED`].
     widest_aligned_cell: usize,
-    widest_word: usize,
+    /// The number of cells whose widest word has each width.
+    word_widths: BTreeMap<usize, usize>,
     /// True if any cell below the heading is not empty.
     has_text: bool,
     has_star: bool,
@@ -74,10 +87,24 @@ impl Column {
             clip: None,
             widest_cell: width,
             widest_aligned_cell: width,
-            widest_word: width,
+            word_widths: BTreeMap::new(),
             has_text: false,
             has_star: false,
         }
+    }
+
+    /// Returns the width that the heading and every word need, apart from the words that are wider than `limit`.
+    fn widest_word_up_to(&self, limit: usize) -> usize {
+        let widest = self.word_widths.range(..=limit).next_back().map_or(0, |(width, _)| *width);
+        widest.max(self.heading.text.width())
+    }
+
+    fn widest_word(&self) -> usize {
+        self.widest_word_up_to(usize::MAX)
+    }
+
+    fn cells_with_word_of_at_least(&self, width: usize) -> usize {
+        self.word_widths.range(width..).map(|(_, cells)| cells).sum()
     }
 
     /// Returns true if the cell reports an error in a column that a narrow terminal would leave out.
@@ -95,7 +122,7 @@ impl Column {
         if width <= piped::WIDEST_ALIGNED {
             self.widest_aligned_cell = self.widest_aligned_cell.max(width);
         }
-        self.widest_word = self.widest_word.max(wrap::widest_word(&cell.text));
+        *self.word_widths.entry(words::widest(&cell.text)).or_default() += 1;
         self.has_text |= width > 0;
         self.has_star |= cell.is_starred;
     }
@@ -150,12 +177,18 @@ impl<'w> Table<'w> {
         }
     }
 
-    pub(super) fn keep_on_one_line(&mut self, width: Option<usize>, clips: impl Iterator<Item = Option<Clip>>) {
+    pub(super) fn keep_on_one_line(&mut self, width: Option<usize>) {
         self.width = width;
         self.prefers_one_line = true;
+    }
+
+    /// Lets a narrow terminal shorten the long names in some columns. `clips` has one item for each column.
+    #[doc(hidden)]
+    pub fn with_clips(mut self, clips: impl Iterator<Item = Option<Clip>>) -> Self {
         for (column, clip) in self.columns.iter_mut().zip(clips) {
             column.clip = clip;
         }
+        self
     }
 
     pub fn row(&mut self, mut cells: Vec<Cell>) -> Result<(), Error> {
@@ -223,13 +256,16 @@ impl<'w> Table<'w> {
     }
 
     /// Changes the layout if a row after the buffered ones does not fit it. That is the case for an error in a column
-    /// that may be left out, and for a longer number, which would read as two numbers if it were wrapped. If rows stay
-    /// on one line, it is the case for any longer cell.
+    /// that may be left out, and for a longer word. If rows stay on one line, it is the case for any longer cell.
     fn widen_for_late_row(&mut self, cells: &[Cell]) -> Result<(), Error> {
         let mut grew = false;
         for (column, cell) in self.columns.iter_mut().zip(cells) {
-            let must_fit = column.heading.is_number || self.prefers_one_line;
-            if column.could_hide_error(cell) || (must_fit && cell.text.width() > column.widest_cell) {
+            let is_longer = if self.prefers_one_line {
+                cell.text.width() > column.widest_cell
+            } else {
+                cell.text.width() > column.widest_word() && words::widest(&cell.text) > column.widest_word()
+            };
+            if is_longer || column.could_hide_error(cell) {
                 column.measure(cell);
                 grew = true;
             }
@@ -255,7 +291,7 @@ impl<'w> Table<'w> {
             return Ok(());
         }
         for (position, column) in self.columns.iter().enumerate() {
-            let heading = column.heading.text;
+            let heading = column.heading.label();
             if !layout.shows(position) && column.has_text && !self.unreported_columns.contains(&heading) {
                 self.unreported_columns.push(heading);
             }

@@ -4,40 +4,11 @@ use std::io::{self, Write};
 
 use unicode_width::UnicodeWidthStr;
 
-use super::{Column, GAP, painted, push_gap};
+use super::{Clip, Column, GAP, painted, push_gap};
 use crate::render::Cell;
 
-/// A shortened cell keeps at least this width, which holds a short ID and the count after it.
-const MIN_CLIPPED_WIDTH: usize = 12;
-
-/// The part of a long cell that an ellipsis replaces.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Clip {
-    Start,
-    Middle,
-    End,
-}
-
-impl Clip {
-    /// Shortens a text to `width` columns, including the ellipsis.
-    fn apply(self, text: &str, width: usize) -> String {
-        if text.width() <= width {
-            return text.to_owned();
-        }
-        let room = width.saturating_sub(1);
-        let head_room = match self {
-            Clip::Start => 0,
-            Clip::Middle => room / 2,
-            Clip::End => room,
-        };
-        // Keep the longest head and the longest tail that fit into their room.
-        let splits = text.char_indices().filter_map(|(at, _)| text.split_at_checked(at));
-        let head = splits.clone().map(|(head, _)| head).take_while(|head| head.width() <= head_room).last();
-        let tail = splits.rev().map(|(_, tail)| tail).take_while(|tail| tail.width() <= room - head_room).last();
-        format!("{}…{}", head.unwrap_or_default(), tail.unwrap_or_default())
-    }
-}
+/// A shortened cell keeps at least this width, which holds the ellipsis and the end of a child's name.
+const MIN_CLIPPED_WIDTH: usize = 10;
 
 #[derive(Clone, PartialEq, Eq)]
 struct FittedColumn {

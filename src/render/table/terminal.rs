@@ -1,24 +1,31 @@
 //! Lays out a table for a terminal with the crate comfy-table, and wraps the cells that do not fit.
 //!
 //! A word is never broken. If a cell has a word that is wider than its column, the cell moves below its row, where the
-//! column's heading labels it.
+//! column's heading labels it. Only a long name can be shortened instead, if its column allows that.
 //!
 //! comfy-table keeps a whole table in memory, and a log can have millions of rows. So we let it choose the widths
 //! first, and then draw each row as a separate table with those widths.
 
+use std::cmp::Reverse;
 use std::io::{self, Write};
 
 use comfy_table::{CellAlignment, ColumnConstraint, ContentArrangement, ContentLineStyle, Table, TableStyle, Width};
 
-use super::{Column, GAP, painted, push_gap};
+use super::{Clip, Column, GAP, painted, push_gap, words};
 use crate::render::text::columns_of;
-use crate::render::{Cell, Tone, wrap};
+use crate::render::{Cell, Tone};
 
 /// Separates the cells in comfy-table's lines. Cells cannot contain it, because control characters are escaped.
 const BORDER: char = '\x1f';
 
 /// The indentation of a cell that has moved below its row.
 const MOVED_CELL_INDENT: usize = 4;
+
+/// Text that is wrapped to fewer columns is hard to read, so spare columns and the middles of names are given up first.
+const READABLE_WIDTH: usize = 24;
+
+/// A shortened name keeps at least this width, which holds a part of its start and of its end.
+const MIN_CLIPPED_WIDTH: usize = 17;
 
 /// A column that is not left out.
 #[derive(PartialEq, Eq)]
@@ -28,6 +35,7 @@ struct ShownColumn {
     /// This is 0 if the column has no room at all, so that all its cells move below their rows.
     width: usize,
     is_number: bool,
+    clip: Option<Clip>,
 }
 
 #[derive(PartialEq, Eq)]
@@ -37,34 +45,23 @@ pub(super) struct TerminalLayout {
 }
 
 impl TerminalLayout {
-    /// Takes these steps until the words of a row fit side by side:
+    /// Takes these steps until the cells of a row fit side by side:
     ///
-    /// 1. Drop the columns that may be left out, from the right.
-    /// 2. Narrow the widest column, but not below the width of its heading.
-    /// 3. Take all room from the last column.
+    /// 1. Leave out the spare columns that have no room. Those on the left are kept first.
+    /// 2. Shorten the long names in the columns that allow it.
+    /// 3. Narrow the columns to their words, and then further, so that as few cells as possible move below their rows.
+    /// 4. Take all room from the last column.
     ///
     /// The room that is then left goes to the columns whose cells would be wrapped.
     pub(super) fn new(columns: &[Column], terminal_width: usize) -> Self {
-        let narrowest = columns.iter().enumerate().map(|(position, column)| ShownColumn {
-            position,
-            heading: column.heading.text,
-            // One very long word must not cost all other rows their columns.
-            width: column.widest_word.min(terminal_width / 2),
-            is_number: column.heading.is_number,
-        });
-        let mut layout =
-            TerminalLayout { columns: narrowest.filter(|shown| shown.width > 0).collect(), terminal_width };
-        let is_spare = |shown: &ShownColumn| columns.get(shown.position).is_some_and(|column| column.heading.is_spare);
+        let mut layout = TerminalLayout { columns: Vec::new(), terminal_width };
+        layout.choose_columns(columns);
         while layout.is_too_wide()
-            && let Some(spare) = layout.columns.iter().rposition(is_spare)
-        {
-            layout.columns.remove(spare);
-        }
-        while layout.is_too_wide()
-            && let Some(widest) = layout.widest_that_can_narrow()
+            && let Some(widest) = layout.widest_to_clip()
         {
             widest.width -= 1;
         }
+        layout.narrow_to_words(columns);
         while layout.is_too_wide()
             && let Some(last) = layout.columns.iter_mut().skip(1).rfind(|shown| shown.width > 0)
         {
@@ -72,6 +69,57 @@ impl TerminalLayout {
         }
         layout.share_spare_room(columns);
         layout
+    }
+
+    /// Chooses the columns to show, and gives each the width at which it reads well.
+    fn choose_columns(&mut self, columns: &[Column]) {
+        let mut spares = Vec::new();
+        for (position, column) in columns.iter().enumerate().filter(|(_, column)| column.widest_cell > 0) {
+            // One very long word must not cost all other rows their columns.
+            let word = column.widest_word_up_to(self.terminal_width / 2);
+            let shown = ShownColumn {
+                position,
+                heading: column.heading.label(),
+                width: word.max(column.widest_cell.min(READABLE_WIDTH)),
+                is_number: column.heading.is_number,
+                clip: column.clip,
+            };
+            if column.heading.is_spare { spares.push(shown) } else { self.columns.push(shown) }
+        }
+        for spare in spares {
+            self.columns.push(spare);
+            if self.is_too_wide() {
+                self.columns.pop();
+            }
+        }
+        self.columns.sort_by_key(|shown| shown.position);
+    }
+
+    fn widest_to_clip(&mut self) -> Option<&mut ShownColumn> {
+        let can_narrow = self.columns.iter_mut().filter(|shown| shown.clip.is_some() && shown.width > READABLE_WIDTH);
+        can_narrow.max_by_key(|shown| shown.width)
+    }
+
+    fn narrow_to_words(&mut self, columns: &[Column]) {
+        for shown in self.columns.iter_mut().filter(|shown| shown.clip.is_none()) {
+            if let Some(column) = columns.get(shown.position) {
+                shown.width = column.widest_word_up_to(self.terminal_width);
+            }
+        }
+        while self.is_too_wide()
+            && let Some((shown, column)) = self.cheapest_to_narrow(columns)
+        {
+            shown.width =
+                if shown.clip.is_some() { shown.width - 1 } else { column.widest_word_up_to(shown.width - 1) };
+        }
+    }
+
+    /// Returns the column that would lose the fewest cells if it were narrower. It must be wider than its heading.
+    fn cheapest_to_narrow<'c>(&mut self, columns: &'c [Column]) -> Option<(&mut ShownColumn, &'c Column)> {
+        let pairs =
+            self.columns.iter_mut().filter_map(|shown| columns.get(shown.position).map(|column| (shown, column)));
+        let can_narrow = pairs.filter(|(shown, column)| shown.width > shown.narrowest(column));
+        can_narrow.min_by_key(|(shown, column)| (column.cells_with_word_of_at_least(shown.width), Reverse(shown.width)))
     }
 
     pub(super) fn shows(&self, position: usize) -> bool {
@@ -85,11 +133,6 @@ impl TerminalLayout {
     fn is_too_wide(&self) -> bool {
         let with_gaps: usize = self.with_room().map(|column| column.width + GAP.len()).sum();
         with_gaps > self.terminal_width + GAP.len()
-    }
-
-    fn widest_that_can_narrow(&mut self) -> Option<&mut ShownColumn> {
-        let can_narrow = self.columns.iter_mut().filter(|column| column.width > columns_of(column.heading).max(1));
-        can_narrow.max_by_key(|column| column.width)
     }
 
     fn share_spare_room(&mut self, columns: &[Column]) {
@@ -142,11 +185,16 @@ impl TerminalLayout {
 
     fn write_moved_cell(&self, out: &mut dyn Write, heading: &str, cell: &Cell, color: bool) -> io::Result<()> {
         let label = format!("{heading}:");
-        let column = MOVED_CELL_INDENT + columns_of(&label) + 1;
+        let mut column = MOVED_CELL_INDENT + columns_of(&label) + 1;
         let mut text = cell.text.clone();
         push_gap(&mut text, cell, "", false);
         let mut start = format!("{:MOVED_CELL_INDENT$}{} ", "", painted(&label, Tone::Dim, color));
-        for line in wrap::lines(&text, self.terminal_width.saturating_sub(column)) {
+        if column + words::widest(&text) > self.terminal_width {
+            writeln!(out, "{}", start.trim_end())?;
+            column = MOVED_CELL_INDENT + GAP.len();
+            start = " ".repeat(column);
+        }
+        for line in words::lines(&text, self.terminal_width.saturating_sub(column)) {
             writeln!(out, "{start}{}", painted(&line, cell.tone, color))?;
             start = " ".repeat(column);
         }
@@ -155,13 +203,26 @@ impl TerminalLayout {
 }
 
 impl ShownColumn {
+    fn narrowest(&self, column: &Column) -> usize {
+        let least = if self.clip.is_some() { MIN_CLIPPED_WIDTH } else { 1 };
+        columns_of(column.heading.text).max(least)
+    }
+
     fn has_room_for(&self, cell: &Cell) -> bool {
-        columns_of(&cell.text) <= self.width || wrap::widest_word(&cell.text) <= self.width
+        let can_clip = self.clip.is_some() && self.width > 0;
+        can_clip || columns_of(&cell.text) <= self.width || words::widest(&cell.text) <= self.width
     }
 
     /// comfy-table itself would wrap at only one delimiter, and take quadratic time for a very long word.
     fn wrap(&self, text: &str) -> String {
-        if columns_of(text) <= self.width { text.to_owned() } else { wrap::lines(text, self.width).join("\n") }
+        if columns_of(text) <= self.width {
+            return text.to_owned();
+        }
+        let mut lines = words::lines(text, self.width);
+        if let Some(clip) = self.clip {
+            lines = lines.iter().map(|line| clip.apply(line, self.width)).collect();
+        }
+        lines.join("\n")
     }
 }
 

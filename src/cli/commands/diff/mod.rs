@@ -18,6 +18,7 @@ use raftscope::fsm::table::TableName;
 use raftscope::query::questions::changes::ChangeLine;
 use raftscope::query::questions::diff::{self, PatchOperation, StateChange};
 use raftscope::query::questions::parting::{FieldApart, Parting};
+use raftscope::render::table::Clip;
 use raftscope::render::{Field, Format};
 use raftscope::replay::clock::EntryRef;
 use raftscope::replay::{Purpose, Replay, StartOptions};
@@ -47,7 +48,7 @@ use crate::cli::output::terminal::Reporter;
 /// The columns for the fields in which two sets of rules leave different values.
 static RULE_DIFFERENCES: &[Field<FieldApart>] = &[
     Field::hidden("table"),
-    Field::text("Row", "row").shown(|row| format!("{} {}", row.id.table.name(), row.id).into()),
+    Field::text("Row", "row").clipped(Clip::Middle).shown(|row| format!("{} {}", row.id.table.name(), row.id).into()),
     Field::number("Since", "since").shown(|row| row.since.index.into()),
     Field::text("Entry", "").spare().shown(|row| short(&row.since.entry).into()),
     Field::text("Field", "field").shown(|row| row.line.field_text().into()),

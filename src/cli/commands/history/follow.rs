@@ -7,7 +7,7 @@ use raftscope::cluster::words::times::TimeStyle;
 use raftscope::evidence;
 use raftscope::query::history::ActHistory;
 use raftscope::render::Format;
-use raftscope::render::text::visible;
+use raftscope::render::table::StreamedRow;
 use raftscope::replay::follow::FollowPlan;
 use raftscope::replay::range::LogMoment;
 use raftscope::run::feed::{ActFeed, FeedLine, LineId};
@@ -132,14 +132,13 @@ impl HistoryCommand {
         }
     }
 
-    /// Later lines are unknown, so the columns of the table have fixed widths.
     fn write_line(&self, line: &FeedLine, sender: &str) -> Result<(), CommandError> {
         if self.output.style.format != Format::Table {
             return Ok(self.output.document(line)?);
         }
         let event = &line.event;
         let time = event.time.map(|at| TimeStyle::Full.of(at.time)).unwrap_or_default();
-        let text = format!("{time:<23}  {:>7}  {sender:<16}  {}", event.index.0, event.sentence());
-        Ok(self.output.ready_text(&format!("{}\n", visible(&text)))?)
+        let row = StreamedRow::new(&self.output.style).text(&time, 23).number(event.index.0, 7).text(sender, 16);
+        Ok(self.output.streamed_row(row, &event.sentence())?)
     }
 }

@@ -18,6 +18,7 @@ use raftscope::query::filter::{EntryType, Filter, carried};
 use raftscope::query::history::senders::Namesakes;
 use raftscope::query::history::subject::Subject;
 use raftscope::query::history::{Act, ActHistory, ActValidity, Event, Folded, OperationList, Scope, Wanted, fold};
+use raftscope::render::table::Clip;
 use raftscope::render::{Cell, Field, Format, RowWriter, Tone};
 use raftscope::replay::base::Base;
 use raftscope::replay::clock::EntryTime;
@@ -52,7 +53,7 @@ struct Line {
 macro_rules! fields {
     ($job:expr, $what:expr) => {
         &[
-            Field::number("Time", "time").shown(|line| line.time.as_str().into()),
+            Field::number("Time", "time").shown(time_cell),
             Field::number("Index", "index"),
             Field::hidden("term"),
             Field::hidden("kind"),
@@ -66,8 +67,10 @@ macro_rules! fields {
     };
 }
 
-static FIELDS_WITH_JOB: &[Field<Line>] =
-    fields!(Field::text("Job", "job").shown(job_cell), Field::text("What", "text").shown(text_cell));
+static FIELDS_WITH_JOB: &[Field<Line>] = fields!(
+    Field::text("Job", "job").clipped(Clip::Middle).shown(job_cell),
+    Field::text("What", "text").shown(text_cell)
+);
 
 static FIELDS_WITHOUT_JOB: &[Field<Line>] = fields!(Field::hidden("job"), Field::text("What", "text"));
 
@@ -77,6 +80,13 @@ fn other_namespace(event: &Event) -> Option<&str> {
         "default" | "" => None,
         namespace => Some(namespace),
     }
+}
+
+/// A terminal gives a new date a line of its own, because one long time would widen the whole column.
+fn time_cell(line: &Line) -> Cell {
+    let time = line.event.time.map(|at| at.time);
+    let with_date = time.filter(|time| TimeStyle::Clock.of(*time) != line.time);
+    Cell::from(&line.time).at(with_date)
 }
 
 fn job_cell(Line { event, .. }: &Line) -> Cell {

@@ -3,6 +3,7 @@
 use raftscope::error::Error;
 use raftscope::query::questions::contents::{JobSize, SnapshotContents, TableSize};
 use raftscope::render::Field;
+use raftscope::render::table::Clip;
 
 use crate::cli::output::format::Output;
 
@@ -16,12 +17,12 @@ pub static TABLES: &[Field<TableSize>] = &[
 
 static JOBS: &[Field<JobSize>] = &[
     Field::text("Namespace", "namespace"),
-    Field::text("Job", "job"),
+    Field::text("Job", "job").clipped(Clip::Middle),
     Field::number("Size", "bytes").shown(|row| size(row.bytes).into()),
     Field::number("Children", "children"),
     Field::number("Versions", "versions").spare(),
     Field::number("Allocations", "allocations"),
-    Field::number("Evaluations", "evaluations"),
+    Field::number("Evaluations", "evaluations").spare(),
 ];
 
 pub fn print(contents: &SnapshotContents, output: &Output) -> Result<(), Error> {

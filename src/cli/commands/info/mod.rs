@@ -16,6 +16,7 @@ use raftscope::query::questions::contents::SnapshotContents;
 use raftscope::query::questions::info::{
     DatedTerm, EvidenceInfo, IndexRun, LargeEntry, LogTally, ReplayReach, SalvageCount, SnapshotCheck, TypeCount,
 };
+use raftscope::render::table::Clip;
 use raftscope::render::{Field, Format};
 use raftscope::run::input::{NOTHING_TO_CARVE, OVERTAKEN};
 use raftscope::types::Index;
@@ -45,9 +46,9 @@ static TYPES: &[Field<TypeCount>] = &[
     Field::number("Number", "number").spare(),
     Field::number("Entries", "entries"),
     Field::number("Bytes", "bytes"),
-    Field::number("Largest", "largest"),
-    Field::number("First", "first_index"),
-    Field::number("Last", "last_index"),
+    Field::number("Largest", "largest").spare(),
+    Field::number("First", "first_index").spare(),
+    Field::number("Last", "last_index").spare(),
 ];
 
 static LARGEST: &[Field<LargeEntry>] = &[
@@ -59,11 +60,11 @@ static LARGEST: &[Field<LargeEntry>] = &[
 
 static BUSIEST: &[Field<BusyName>] = &[
     Field::text("Busiest", "kind"),
-    Field::text("Name", "name"),
-    Field::number("Evaluations", "evaluations"),
+    Field::text("Name", "name").clipped(Clip::Middle),
+    Field::number("Evaluations", "evaluations").spare(),
     Field::number("Bytes", "bytes"),
     Field::text("Mostly since", "").shown(|row| row.time.map(|at| TimeStyle::Full.of(at)).unwrap_or_default().into()),
-    Field::number("Index", "since"),
+    Field::number("Index", "since").spare(),
 ];
 
 /// Describe what a log, a backup or a ledger holds.

@@ -14,9 +14,9 @@ use crate::cli::commands::timeline::count_cell;
 const TIME: Field<LogRow> = Field::text("Time", "").shown(|row| Cell::time(row.time));
 const TERM: Field<LogRow> = Field::number("Term", "Term").shown(|row| Cell::term(row.term));
 const INDEX: Field<LogRow> = Field::number("Index", "Index").shown(|row| row.index.into());
-const COMMAND: Field<LogRow> = Field::text("Command", "CommandType").clipped(Clip::End).shown(command);
+const COMMAND: Field<LogRow> = Field::text("Command", "CommandType").shown(command);
 const PARENT: Field<LogRow> = Field::text("Parent", "").clipped(Clip::Middle).shown(parent);
-const JOB: Field<LogRow> = Field::text("Job", "").clipped(Clip::Start).shown(|row| (&row.job).into());
+const JOB: Field<LogRow> = Field::text("Job", "").clipped(Clip::Middle).shown(|row| (&row.job).into());
 const STATUS: Field<LogRow> = Field::text("Status", "").shown(|row| (&row.status).into());
 const BYTES: Field<LogRow> = Field::number("Bytes", "").spare().shown(|row| row.size.into());
 const CARRIES: Field<LogRow> = Field::text("Carries", "").spare().shown(carries);
@@ -29,7 +29,7 @@ const BLANK_HEADING: &str = " ";
 pub(super) const WITH_CARVED: &[Field<LogRow>] = &[
     TIME,
     Field::hidden("LogType"),
-    TERM,
+    TERM.spare(),
     INDEX,
     COMMAND,
     Field::hidden("IgnoreUnknownTypeFlag"),
@@ -55,7 +55,8 @@ const fn with_counts(parent: Field<LogRow>) -> [Field<LogRow>; 14] {
         INDEX,
         COMMAND,
         parent,
-        JOB,
+        // A child's name differs from those of its siblings only at its end.
+        JOB.clipped(Clip::Start),
         STATUS,
         Field::number("Pending", "").shown(|row| count(row, |children| children.pending)),
         Field::number("Running", "").shown(|row| count(row, |children| children.running)),

@@ -3,7 +3,7 @@
 use raftscope::query::restarts::listing::{ListedRestart, RestartLister};
 use raftscope::query::restarts::story::RestartStep;
 use raftscope::render::Format;
-use raftscope::render::text::visible;
+use raftscope::render::table::StreamedRow;
 use raftscope::replay::follow::StartCause;
 use raftscope::run::feed::StepFeed;
 use raftscope::types::Index;
@@ -114,11 +114,12 @@ impl RestartsCommand {
             return Ok(self.output.document(line)?);
         }
         let step = line.step;
-        let restart = line.restart.map(|id| format!("{id}  ")).unwrap_or_default();
-        let batch = step.batch.map(|batch| format!("batch {batch}")).unwrap_or_default();
         let time = step.time.as_deref().unwrap_or_default();
-        let text =
-            format!("{:>7}  {time:<30}  {restart}{batch:<8}  {:<8}  {}", step.index, short_alloc_id(step), step.what);
-        Ok(self.output.ready_text(&format!("{}\n", visible(&text)))?)
+        let mut row = StreamedRow::new(&self.output.style).number(step.index.0, 7).text(time, 30);
+        if let Some(id) = line.restart {
+            row = row.text(id, 0);
+        }
+        let batch = step.batch.map(|batch| format!("batch {batch}")).unwrap_or_default();
+        Ok(self.output.streamed_row(row.text(&batch, 8).text(short_alloc_id(step), 8), &step.what)?)
     }
 }

@@ -13,6 +13,7 @@ use raftscope::query::restarts::listing::{ListedRestart, RestartList, RestartLis
 use raftscope::query::restarts::story::RestartStep;
 use raftscope::query::restarts::threshold::Amount;
 use raftscope::query::restarts::{Batch, Below, Restart, RestartKind, RestartStatus};
+use raftscope::render::table::Clip;
 use raftscope::render::{Cell, Field, Format, Tone};
 use raftscope::replay::Replay;
 use raftscope::rows::LogBodies;
@@ -53,9 +54,11 @@ const BY: Field<ListedRestart> = Field::text("By", "by").shown(|listed| {
 
 const RESTARTS: [Field<ListedRestart>; 19] = [
     Field::hidden("namespace"),
-    Field::text("Job", "job").shown(|ListedRestart { restart, .. }| job_name(&restart.job).into()),
+    Field::text("Job", "job")
+        .clipped(Clip::Middle)
+        .shown(|ListedRestart { restart, .. }| job_name(&restart.job).into()),
     Field::hidden("group"),
-    Field::text("Kind", "kind").shown(|ListedRestart { restart, .. }| match restart.variable {
+    Field::text("Kind", "kind").spare().shown(|ListedRestart { restart, .. }| match restart.variable {
         Some(_) => "nomad-restart".into(),
         None => restart.kind.into(),
     }),
@@ -63,13 +66,14 @@ const RESTARTS: [Field<ListedRestart>; 19] = [
     Field::hidden("id"),
     Field::hidden("status"),
     Field::text("Entries", "")
+        .spare()
         .shown(|ListedRestart { restart, .. }| format!("{}-{}", restart.first, restart.last).into()),
     Field::hidden("first_index"),
     Field::hidden("last_index"),
-    Field::text("Started", "started")
-        .shown(|ListedRestart { restart, .. }| restart.started.map(to_the_second).unwrap_or_default().into()),
+    Field::text("Started", "started").shown(|listed| time_cell(listed.restart.started.and_then(to_the_second))),
     Field::hidden("finished"),
     Field::text("Took", "duration_s")
+        .spare()
         .shown(|ListedRestart { restart, .. }| restart.duration.map(short_duration).unwrap_or_default().into()),
     Field::hidden("batch_size"),
     Field::hidden("batch_wait_s"),
@@ -88,8 +92,8 @@ const RESTARTS: [Field<ListedRestart>; 19] = [
 
 static STEPS: &[Field<RestartStep>] = &[
     Field::number("Index", "index"),
-    Field::number("Term", "term"),
-    Field::text("Time", "time").shown(|step| step.time.as_deref().map(in_zone).unwrap_or_default().into()),
+    Field::number("Term", "term").spare(),
+    Field::text("Time", "time").shown(|step| time_cell(step.time.as_ref().and_then(|time| time.parse().ok()))),
     Field::number("Batch", "batch"),
     Field::text("Alloc", "alloc").shown(|step| short_alloc_id(step).into()),
     Field::text("What", "what"),
@@ -335,12 +339,12 @@ fn no_such(id: &str, restarts: &[&ListedRestart]) -> CommandError {
     CommandError::usage(format!("--id: no restart `{id}`; {there}"))
 }
 
-fn to_the_second(nanos: i64) -> String {
-    Timestamp::from_second(nanos.div_euclid(1_000_000_000)).map(|time| times::rfc3339(time, None)).unwrap_or_default()
+fn to_the_second(nanos: i64) -> Option<Timestamp> {
+    Timestamp::from_second(nanos.div_euclid(1_000_000_000)).ok()
 }
 
-fn in_zone(time: &str) -> String {
-    time.parse().map_or_else(|_| time.to_owned(), |time| times::rfc3339(time, None))
+fn time_cell(time: Option<Timestamp>) -> Cell {
+    Cell::from(time.map(|time| times::rfc3339(time, None)).unwrap_or_default()).at(time)
 }
 
 /// Formats a duration in a few characters.

@@ -5,7 +5,7 @@ use raftscope::error::Error;
 use raftscope::fsm::table::TableName;
 use raftscope::query::questions::diff::TableRows;
 use raftscope::render::csv::CsvRows;
-use raftscope::render::table::{Heading, Table};
+use raftscope::render::table::{Clip, Heading, Table};
 use raftscope::render::{Cell, Tone};
 use raftscope::replay::Replay;
 use raftscope::replay::clock::EntryTime;
@@ -14,8 +14,18 @@ use serde_json::Value;
 
 use crate::cli::output::format::Output;
 
-/// The columns that a narrow terminal does not show.
-const SPARE: [&str; 7] = ["CreateIndex", "DesiredStatus", "NodeID", "TriggeredBy", "StatusDescription", "Stop", "Type"];
+/// The columns that a narrow terminal can leave out.
+const SPARE: &[&str] = &[
+    "CreateIndex",
+    "DesiredStatus",
+    "NodeID",
+    "ParentID",
+    "StatusDescription",
+    "Stop",
+    "TaskGroup",
+    "TriggeredBy",
+    "Type",
+];
 
 /// People look for these tables first. The summaries lead, because they name each job beside its counts.
 const FIRST_TABLES: [TableName; 6] = [
@@ -73,7 +83,8 @@ pub fn print_tables(
         let headings: Vec<Heading> = table.columns().split(' ').map(heading).collect();
         let names: Vec<&str> = headings.iter().map(|heading| heading.text).collect();
         let mut last = LastRow::new(names.len());
-        let mut out = Table::new(&output.style, headings, output.stdout());
+        let clips = names.iter().map(|name| (*name == "JobID").then_some(Clip::Middle));
+        let mut out = Table::new(&output.style, headings, output.stdout()).with_clips(clips);
         printer.cells(*table, rows, &names, |values| out.borrowed_row(last.update(values)))?;
         out.finish()?;
     }

@@ -10,6 +10,7 @@ use raftscope::entry::message_type::short;
 use raftscope::fsm::row::Children;
 use raftscope::fsm::state::State;
 use raftscope::query::filter::JobFact;
+use raftscope::render::table::Clip;
 use raftscope::render::{Cell, Field, Format, Tone};
 use raftscope::run::replaying;
 use raftscope::types::{JobKey, suggest};
@@ -36,8 +37,10 @@ static FIELDS: &[Field<CountUnit>] = &[
         .shown(|unit| if unit.change < 0 { Cell::toned("-1", Tone::Bad) } else { "+1".into() }),
     Field::number("Index", "index"),
     Field::number("Term", "term").spare(),
-    Field::text("Entry", "entry").shown(|unit| short(&unit.at.entry).into()),
-    Field::text("Child", "child").shown(|unit| unit.child.as_deref().unwrap_or("not known").into()),
+    Field::text("Entry", "entry").spare().shown(|unit| short(&unit.at.entry).into()),
+    Field::text("Child", "child")
+        .clipped(Clip::Middle)
+        .shown(|unit| unit.child.as_deref().unwrap_or("not known").into()),
     Field::text("Child now", "child_status").shown(|unit| match (&unit.child, &unit.child_status) {
         (_, Some(status)) => status.as_str().into(),
         (Some(_), None) => Cell::toned("(gone)", Tone::Dim),
