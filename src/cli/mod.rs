@@ -73,7 +73,7 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
     let result = match parse::request(&mut arguments, &program) {
         Ok(Request::Command(parsed)) => return run(*parsed, &arguments, &program),
         Ok(Request::Help(text)) if arguments.line.has("no-pager") => print(text.as_bytes()),
-        Ok(Request::Help(text)) => print_paged(&text),
+        Ok(Request::Help(text)) => print_paged(text.as_bytes()),
         Ok(Request::Introduction(text)) => {
             streams::write_stderr_line(text.trim_end());
             Ok(Exit::Failure)
@@ -139,8 +139,8 @@ fn print(text: &[u8]) -> Result<Exit, CommandError> {
 }
 
 /// Writes `text` to stdout, or to the pager if it is longer than the terminal.
-fn print_paged(text: &str) -> Result<Exit, CommandError> {
+fn print_paged(text: &[u8]) -> Result<Exit, CommandError> {
     pager::allow();
-    pager::Out.write_all(text.as_bytes()).and_then(|()| pager::finish()).map_err(CommandError::output)?;
+    pager::Out.write_all(text).and_then(|()| pager::finish()).map_err(CommandError::output)?;
     Ok(Exit::Success)
 }

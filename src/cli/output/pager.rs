@@ -4,6 +4,7 @@
 //! program has one standard output, so this state is global.
 
 use std::io::{self, Write};
+use std::path::Path;
 use std::process::{Command, ExitStatus, Stdio};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -21,9 +22,28 @@ struct Page {
     messages: Vec<String>,
     /// True once some output has left the program.
     has_printed: bool,
+    start: Option<Start>,
 }
 
-static PAGE: Mutex<Page> = Mutex::new(Page { text: None, messages: Vec::new(), has_printed: false });
+/// Says where the pager opens: at the first line that has `mark`, among those after the first `offset` bytes.
+struct Start {
+    offset: usize,
+    mark: &'static str,
+}
+
+impl Start {
+    /// Returns the number of the line, counted from 1.
+    fn line_in(&self, text: &[u8]) -> Option<usize> {
+        let position = self.offset + memchr::memmem::find(text.get(self.offset..)?, self.mark.as_bytes())?;
+        Some(count_lines(text.get(..position)?) + 1)
+    }
+}
+
+fn count_lines(text: &[u8]) -> usize {
+    memchr::memchr_iter(b'\n', text).count()
+}
+
+static PAGE: Mutex<Page> = Mutex::new(Page { text: None, messages: Vec::new(), has_printed: false, start: None });
 
 fn page() -> MutexGuard<'static, Page> {
     PAGE.lock().unwrap_or_else(PoisonError::into_inner)
@@ -34,6 +54,12 @@ pub fn allow() {
     if terminal::height().is_some() && program().is_some() {
         page().text.get_or_insert_default();
     }
+}
+
+/// Opens the pager at the next line that is printed with this mark, unless that line is on the first screen.
+pub fn open_at_next(mark: &'static str) {
+    let mut page = page();
+    page.start = page.text.as_ref().map(|text| Start { offset: text.len(), mark });
 }
 
 /// Turns the pager off, for output that has no end.
@@ -47,6 +73,7 @@ pub fn take_back() -> bool {
     if let Some(text) = &mut page.text {
         text.clear();
     }
+    page.start = None;
     !page.has_printed
 }
 
@@ -60,17 +87,28 @@ fn program() -> Option<String> {
     if matches!(wanted.trim(), "" | "cat") { None } else { Some(wanted) }
 }
 
-/// Shows a text in the pager until the user leaves it.
-fn show(program: &str, text: &[u8]) -> io::Result<()> {
+/// Returns true if the pager is `less`, with or without options.
+fn is_less(program: &str) -> bool {
+    let mut words = program.split_whitespace();
+    let is_option = |word: &str| word.starts_with('-') && !word.contains([';', '|', '&']);
+    words.next().is_some_and(|path| Path::new(path).ends_with(DEFAULT_PAGER)) && words.all(is_option)
+}
+
+/// Shows a text in the pager until the user leaves it. Only `less` is told to open at `line`.
+fn show(program: &str, text: &[u8], line: Option<usize>) -> io::Result<()> {
+    let jump = if is_less(program) { line.map(|line| format!("+{line}g")) } else { None };
     // Without a shell in between, a missing `less` fails quietly.
     let mut command = Command::new(if program == DEFAULT_PAGER { program } else { "sh" });
-    if program != DEFAULT_PAGER {
-        command.args(["-c", program]);
-    }
+    match &jump {
+        _ if program == DEFAULT_PAGER => command.args(&jump),
+        Some(jump) => command.args(["-c", &format!("{program} {jump}")]),
+        None => command.args(["-c", program]),
+    };
     command.stdin(Stdio::piped());
     // These options make `less` quit if the text fits, keep colours, and leave the text on the screen.
     if std::env::var_os("LESS").is_none() {
-        command.env("LESS", "FRX");
+        // `j.5` puts the line of a jump in the middle of the screen, below the rows that led to it.
+        command.env("LESS", if jump.is_some() { "FRXj.5" } else { "FRX" });
     }
     let mut child = command.spawn()?;
     // Ctrl-C is meant for the pager, so it must not end this program.
@@ -94,8 +132,8 @@ fn was_interrupted(status: ExitStatus) -> bool {
 }
 
 /// Prints the text directly if the pager is missing or fails.
-fn show_or_print(program: &str, text: &[u8]) -> io::Result<()> {
-    let Err(error) = show(program, text) else { return Ok(()) };
+fn show_or_print(program: &str, text: &[u8], line: Option<usize>) -> io::Result<()> {
+    let Err(error) = show(program, text, line) else { return Ok(()) };
     print(text)?;
     if error.kind() != io::ErrorKind::NotFound {
         Reporter::without_options().warn(format!("the pager `{program}` failed ({error}); printed without it"));
@@ -139,11 +177,12 @@ pub fn defer_message(line: &str) -> bool {
 
 /// Shows the output that is held back, through the pager if it is long, and then prints the queued messages.
 pub fn finish() -> io::Result<()> {
-    let Page { text, messages, .. } = std::mem::take(&mut *page());
+    let Page { text, messages, start, .. } = std::mem::take(&mut *page());
     let text = text.unwrap_or_default();
-    let is_long = terminal::height().is_some_and(|height| text.iter().filter(|byte| **byte == b'\n').count() >= height);
+    let is_beyond_screen = |lines: usize| terminal::height().is_some_and(|height| lines >= height);
+    let line = start.and_then(|start| start.line_in(&text)).filter(|line| is_beyond_screen(*line));
     let written = match program() {
-        Some(program) if is_long => show_or_print(&program, &text),
+        Some(program) if is_beyond_screen(count_lines(&text)) => show_or_print(&program, &text, line),
         _ => print(&text),
     };
     for line in messages {

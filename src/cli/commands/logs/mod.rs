@@ -33,6 +33,7 @@ use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest};
 use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
+use crate::cli::output::pager;
 use crate::cli::output::terminal::{self, Reporter};
 
 mod columns;
@@ -413,6 +414,7 @@ impl<'p> Pass<'p> {
         let Some(WaitingRows { rows, heading }) = self.waiting.take() else { return Ok(()) };
         if let Some(heading) = heading {
             self.command.output.text(&heading)?;
+            pager::open_at_next(counts::MARK);
         }
         Ok(rows.iter().try_for_each(|row| self.out.row(row))?)
     }
