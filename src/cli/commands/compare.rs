@@ -3,12 +3,14 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use raftscope::cluster::words::counted;
+use raftscope::cluster::words::{abridged, counted};
 use raftscope::query::compare::{
     self, CommitProof, Comparison, ComparisonVerdict, Configuration, Difference, DifferenceKind, Holders,
     ServerSummary, Shared, Standing, Why,
 };
-use raftscope::render::Format;
+use raftscope::render::card::{Card, CardTable};
+use raftscope::render::table::Heading;
+use raftscope::render::{Cell, Format};
 use raftscope::replay::rules::RulesName;
 use raftscope::types::Index;
 
@@ -76,7 +78,7 @@ impl CompareCommand {
         match (&self.output.style.jq, self.output.style.format) {
             (None, Format::Table) if reporter.is_quiet() && exit == Exit::Success => {}
             (_, Format::Json) => self.output.document(&comparison)?,
-            (None, Format::Table) => self.output.text(&text(&comparison))?,
+            (None, Format::Table) => self.output.cards(&[card(&comparison)])?,
             _ => self.output.records("kind first_index last_index groups detail", &comparison.differences)?,
         }
         Ok(exit)
@@ -120,56 +122,59 @@ impl CompareCommand {
 }
 
 /// Describes the comparison for people: the verdict, the differences, each server, and what is committed.
-fn text(comparison: &Comparison) -> String {
-    let mut lines = Vec::new();
-    let is_separation = |difference: &Difference| {
-        comparison.verdict == ComparisonVerdict::Differ && difference.kind == DifferenceKind::DifferentClusters
-    };
-    lines.push(match comparison.verdict {
-        ComparisonVerdict::Same => "The logs are the same where they overlap.".to_owned(),
-        ComparisonVerdict::Differ if comparison.differences.iter().any(is_separation) => {
-            "The servers do not have the same history.".to_owned()
-        }
-        ComparisonVerdict::Differ if comparison.logs_agree() => {
-            "The logs are the same where they overlap, but the servers would load different states.".to_owned()
-        }
-        ComparisonVerdict::Differ => "The logs differ.".to_owned(),
-        ComparisonVerdict::DifferentClusters => "These are logs of different clusters.".to_owned(),
-        ComparisonVerdict::NotComparable => "The logs cannot be compared: they do not overlap.".to_owned(),
-    });
+fn card(comparison: &Comparison) -> Card {
+    let mut verdict = Card::new(headline(comparison));
     for difference in comparison.differences.iter().take(MAX_DIFFERENCES_SHOWN) {
-        lines.push(String::new());
-        lines.push(format!("{}: {}", kind_label(difference.kind), difference.detail));
-        if difference.last_index > difference.first_index && difference.kind == DifferenceKind::Divergence {
-            lines.push(format!("  The logs differ in {}.", entries(difference.first_index, difference.last_index)));
-        }
-        if difference.kind != DifferenceKind::State && !is_separation(difference) {
-            lines.extend(difference.groups.iter().map(holders_line));
-        }
+        add_difference(&mut verdict, difference, comparison);
     }
     let more = comparison.differences.len().saturating_sub(MAX_DIFFERENCES_SHOWN);
     if more > 0 {
-        lines.push(String::new());
-        lines.push(format!("Use --format ndjson to see {}.", counted(more, "more difference")));
+        verdict.sentences(format!("Use --format ndjson to see {}.", counted(more, "more difference")));
     }
-    lines.push(String::new());
-    lines.extend(comparison.servers.iter().map(server_line));
-    lines.push(String::new());
-    lines.push(comparison.shared.as_ref().map_or("The logs share no entry.".to_owned(), overlap));
+    verdict.table(server_table(&comparison.servers));
+    verdict.fact("Overlap", comparison.shared.as_ref().map_or("the logs share no entry".to_owned(), overlap));
     if let Some(newest) = &comparison.most_up_to_date {
-        let who = newest.servers.join(", ");
-        lines.push(format!("Most up to date: {who} (term {}, index {}).", newest.last_term, newest.last_index));
+        let is_everyone = newest.servers.len() == comparison.servers.len();
+        let who = if is_everyone { "every server".to_owned() } else { newest.servers.join(", ") };
+        verdict.fact("Newest", format!("{who} (term {}, index {})", newest.last_term, newest.last_index));
     }
     if let Some(Configuration { index, voters, majority, .. }) = &comparison.configuration {
-        let source = if *index == Index(0) { String::new() } else { format!(" in entry {index}") };
-        lines.push(format!(
-            "The configuration{source} has {}, so a majority needs {majority}.",
-            counted(voters, "voter")
-        ));
+        let source = if *index == Index(0) { String::new() } else { format!(" in the configuration of entry {index}") };
+        verdict.fact("Voters", format!("{voters}{source}, so a majority needs {majority}"));
     }
-    lines.push(commit_line(comparison));
-    lines.push(String::new());
-    lines.join("\n")
+    verdict.fact("Proof", commit_line(comparison));
+    verdict
+}
+
+fn headline(comparison: &Comparison) -> &'static str {
+    let has_separation = comparison.differences.iter().any(|difference| is_separation(difference, comparison));
+    match comparison.verdict {
+        ComparisonVerdict::Same => "The logs are the same where they overlap.",
+        ComparisonVerdict::Differ if has_separation => "The servers do not have the same history.",
+        ComparisonVerdict::Differ if comparison.logs_agree() => {
+            "The logs are the same where they overlap, but the servers would load different states."
+        }
+        ComparisonVerdict::Differ => "The logs differ.",
+        ComparisonVerdict::DifferentClusters => "These are logs of different clusters.",
+        ComparisonVerdict::NotComparable => "The logs cannot be compared: they do not overlap.",
+    }
+}
+
+/// Returns true if the difference is that servers of one cluster began as separate clusters.
+fn is_separation(difference: &Difference, comparison: &Comparison) -> bool {
+    comparison.verdict == ComparisonVerdict::Differ && difference.kind == DifferenceKind::DifferentClusters
+}
+
+fn add_difference(card: &mut Card, difference: &Difference, comparison: &Comparison) {
+    card.fact(kind_label(difference.kind), &difference.detail);
+    if difference.last_index > difference.first_index && difference.kind == DifferenceKind::Divergence {
+        card.fact("Range", entries(difference.first_index, difference.last_index));
+    }
+    if difference.kind != DifferenceKind::State && !is_separation(difference, comparison) {
+        for group in &difference.groups {
+            card.fact("Held by", holders_line(group));
+        }
+    }
 }
 
 fn entries(first: Index, last: Index) -> String {
@@ -180,7 +185,7 @@ fn overlap(shared: &Shared) -> String {
     let verb = |count: u64| if count == 1 { "is" } else { "are" };
     let Shared { first_index, last_index, entries: total, equal, on_all } = *shared;
     format!(
-        "The logs overlap in {}: {total} {} on at least two servers, {equal} {} equal, and {on_all} {} on every server.",
+        "{}; {total} {} on at least two servers, {equal} {} equal, and {on_all} {} on every server",
         entries(first_index, last_index),
         verb(total),
         verb(equal),
@@ -194,14 +199,14 @@ fn kind_label(kind: DifferenceKind) -> &'static str {
         DifferenceKind::Corruption | DifferenceKind::LogMatching => "Conflict",
         DifferenceKind::Bootstrap => "Note",
         DifferenceKind::State => "State",
-        DifferenceKind::DifferentClusters => "Different clusters",
+        DifferenceKind::DifferentClusters => "Clusters",
     }
 }
 
 /// Describes one version of an entry, and names the servers that hold it.
 fn holders_line(group: &Holders) -> String {
     let who = group.servers.join(", ");
-    let mut text = format!("  {who}: term {}", group.term);
+    let mut text = format!("{who}: term {}", group.term);
     if let Some(kind) = &group.log_type {
         text.push_str(&format!(", {kind}"));
     }
@@ -220,17 +225,32 @@ fn holders_line(group: &Holders) -> String {
     text
 }
 
-fn server_line(server: &ServerSummary) -> String {
-    let mut text = match (server.first_index, server.last_index) {
-        (Some(first), Some(last)) => format!("{}: {}", server.path, entries(first, last)),
-        _ => format!("{}: no log", server.path),
-    };
-    if let Some(term) = server.last_term {
-        text.push_str(&format!(", last term {term}"));
+fn server_table(servers: &[ServerSummary]) -> CardTable {
+    let mut table = CardTable::new([
+        Heading::text("Server"),
+        Heading::text("Entries"),
+        Heading::number("Last term").spare(),
+        Heading::number("Snapshot").spare(),
+        Heading::text("Lacks"),
+    ]);
+    for server in servers {
+        let range = server.first_index.zip(server.last_index).map(|(first, last)| range_words(first, last));
+        table.row(vec![
+            server.path.as_str().into(),
+            range.unwrap_or("no log".to_owned()).into(),
+            server.last_term.map(Cell::from).unwrap_or_default(),
+            server.snapshot_index.map(Cell::from).unwrap_or_default(),
+            lacking_ranges(server).into(),
+        ]);
     }
-    if let Some(snapshot) = server.snapshot_index {
-        text.push_str(&format!(", snapshot at {snapshot}"));
-    }
+    table
+}
+
+fn range_words(first: Index, last: Index) -> String {
+    if first == last { first.to_string() } else { format!("{first} to {last}") }
+}
+
+fn lacking_ranges(server: &ServerSummary) -> String {
     let mut ranges = Vec::new();
     for missing in &server.missing {
         let why = match missing.why {
@@ -239,13 +259,9 @@ fn server_line(server: &ServerSummary) -> String {
             Why::Snapshot => "covered by a snapshot",
             Why::Hole => "missing",
         };
-        let first = missing.first_index;
-        let last = missing.last_index;
-        let range = if first == last { first.to_string() } else { format!("{first} to {last}") };
-        ranges.push(format!("; {why}: {range}"));
+        ranges.push(format!("{why}: {}", range_words(missing.first_index, missing.last_index)));
     }
-    text + &raftscope::cluster::words::abridged(ranges, |count| format!("; {count} more ranges, which --json lists"))
-        .concat()
+    abridged(ranges, |count| format!("{count} more ranges, which --json lists")).join("; ")
 }
 
 /// Says how far the log is proven to be committed, and by what.

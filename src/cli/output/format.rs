@@ -1,5 +1,6 @@
 //! Declares `--format` and the related options, and prints answers in the chosen format.
 
+use std::cell::Cell;
 use std::io::{BufWriter, IsTerminal, Write};
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
@@ -81,6 +82,7 @@ pub struct Output {
     pub wants_metrics: bool,
     /// True if no option has chosen the format.
     is_default: bool,
+    has_printed_cards: Cell<bool>,
 }
 
 group!(OutputFlags => Output);
@@ -118,7 +120,13 @@ impl Output {
             jq,
         };
         let is_default = asked.is_none() && !needs_json;
-        Ok(Output { style, show_secrets: flags.unsafe_show_secrets, wants_metrics, is_default })
+        Ok(Output {
+            style,
+            show_secrets: flags.unsafe_show_secrets,
+            wants_metrics,
+            is_default,
+            has_printed_cards: Cell::new(false),
+        })
     }
 
     /// Uses this format in place of a table, unless an option has chosen one.
@@ -173,7 +181,14 @@ impl Output {
     }
 
     pub fn cards(&self, cards: &[Card]) -> Result<(), Error> {
+        self.has_printed_cards.set(true);
         self.ready_text(&card::text(cards, &self.style))
+    }
+
+    /// Prints the card that introduces the next table. Blank lines separate it from that table and from earlier parts.
+    pub fn caption(&self, card: Card) -> Result<(), Error> {
+        let before = if self.has_printed_cards.replace(true) { "\n" } else { "" };
+        self.ready_text(&format!("{before}{}\n", card::text(&[card], &self.style)))
     }
 
     /// Prints a row of a command that follows a server, with `last_cell` at its end.

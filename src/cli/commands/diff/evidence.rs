@@ -7,6 +7,7 @@ use raftscope::fsm::state::State;
 use raftscope::fsm::table::TableName;
 use raftscope::query::questions::diff::{self, DiffSide};
 use raftscope::render::Format;
+use raftscope::render::card::Card;
 use raftscope::replay::Replay;
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::rows::LogBodies;
@@ -92,18 +93,23 @@ impl DiffCommand {
             &mut self.output.redactor_for(&[&old, &new]),
         )?;
         let are_equal = sides::are_equal(&changes, selects_other_rows, reporter);
+        let mut lists_changes = true;
         if self.output.style.format == Format::Table {
             let [from, to] = [&old, &new].map(|replay| entry_words(replay, replay.reached.index));
-            self.output.text(&format!("from {}, {}, to {}, {}\n\n", a.display(), from?, b.display(), to?))?;
-            self.output.text(&overview::text(&changes, &new, selection.limit)?)?;
+            let mut card =
+                Card::new(format!("from {}, {}, to {}, {}", a.display(), from?, b.display(), to?)).abbreviated();
+            for sentence in overview::sentences(&changes, &new)?.into_iter().take(selection.max_rows()) {
+                card.sentences(sentence);
+            }
+            let is_narrowed = !self.tables.is_empty() || !selection.filter.is_empty() || selection.limit.is_some();
+            lists_changes = is_narrowed || !overview::add_counts(&mut card, &changes);
+            if lists_changes {
+                self.output.caption(card)?;
+            } else {
+                self.output.cards(&[card])?;
+            }
         }
-        let is_narrowed = !self.tables.is_empty() || !selection.filter.is_empty() || selection.limit.is_some();
-        if self.output.style.format == Format::Table
-            && !is_narrowed
-            && let Some(counts) = overview::counts(&changes)
-        {
-            self.output.text(&counts)?;
-        } else {
+        if lists_changes {
             self.print_changes(changes, reporter)?;
         }
         let has_tables = has_tables == [true; 2];

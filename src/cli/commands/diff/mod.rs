@@ -18,6 +18,7 @@ use raftscope::fsm::table::TableName;
 use raftscope::query::questions::changes::ChangeLine;
 use raftscope::query::questions::diff::{self, PatchOperation, StateChange};
 use raftscope::query::questions::parting::{FieldApart, Parting};
+use raftscope::render::card::Card;
 use raftscope::render::table::Clip;
 use raftscope::render::{Field, Format};
 use raftscope::replay::clock::EntryRef;
@@ -153,7 +154,7 @@ impl DiffCommand {
         let selects_other_rows = sides::align(&mut before, &mut after);
         if self.output.style.format == Format::Table {
             let words = |index| entry_words(&replay, index);
-            self.output.text(&format!("from {} to {}\n\n", words(a)?, words(b)?))?;
+            self.output.caption(Card::new(format!("from {} to {}", words(a)?, words(b)?)))?;
         }
         let bodies = LogBodies::of(&replay.evidence);
         let changes =
@@ -266,8 +267,11 @@ impl DiffCommand {
         }
         if is_table {
             let heading = self.parting_heading(parting, [&a, &b], differing_rows, unselected);
-            let end = if fields.is_empty() { "" } else { "\n" };
-            self.output.text(&(heading + end))?;
+            if fields.is_empty() {
+                self.output.cards(&[heading])?;
+            } else {
+                self.output.caption(heading)?;
+            }
             note_left_out(left_out, "difference", reporter);
             if fields.is_empty() {
                 return Ok(());
@@ -277,10 +281,10 @@ impl DiffCommand {
     }
 
     /// Says where the rules `a` and `b` first differ. The two numbers count the rows that differ at the end.
-    fn parting_heading(&self, parting: &Parting, [a, b]: [&str; 2], selected: usize, unselected: usize) -> String {
+    fn parting_heading(&self, parting: &Parting, [a, b]: [&str; 2], selected: usize, unselected: usize) -> Card {
         let scope = if self.tables.is_empty() { "" } else { " in these tables" };
         let Some(first) = &parting.first else {
-            return format!("{a} and {b} come to the same state after every entry{scope}\n");
+            return Card::new(format!("{a} and {b} come to the same state after every entry{scope}"));
         };
         let time = first.time.map(|at| format!(", {}", times::of_entry(at))).unwrap_or_default();
         let outcome = match selected + unselected {
@@ -293,11 +297,11 @@ impl DiffCommand {
         } else {
             String::new()
         };
-        format!(
-            "A is {a}, B is {b}; they first differ{scope} at entry {} ({}{time}), and {outcome} at the end{omission}\n",
+        Card::new(format!(
+            "A is {a}, B is {b}; they first differ{scope} at entry {} ({}{time}), and {outcome} at the end{omission}",
             first.index,
             short(&first.entry),
-        )
+        ))
     }
 }
 

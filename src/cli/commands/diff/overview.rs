@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use raftscope::fsm::table::TableName;
 use raftscope::query::questions::changes::ChangeLine;
 use raftscope::query::questions::diff::StateChange;
-use raftscope::render::text::{brief, visible};
+use raftscope::render::card::{Card, CardTable};
+use raftscope::render::table::Heading;
+use raftscope::render::text::brief;
 use raftscope::replay::Replay;
 use raftscope::rows::{self, LogBodies, RowId};
 use serde_json::Value;
@@ -21,8 +23,8 @@ const MAX_TABLE_LINES: usize = 40;
 const FIELDS_SHOWN: usize = 3;
 const LONGEST_VALUE: usize = 40;
 
-/// Returns at most `limit` lines, and a blank line after them. `new` has the later of the two states.
-pub fn text(changes: &[StateChange], new: &Replay, limit: Option<usize>) -> Result<String, CommandError> {
+/// Returns a sentence for each changed object. `new` has the later of the two states.
+pub fn sentences(changes: &[StateChange], new: &Replay) -> Result<Vec<String>, CommandError> {
     let bodies = LogBodies::of(&new.evidence);
     let mut names = Vec::new();
     for table in [TableName::Nodes, TableName::AclTokens, TableName::AclRoles, TableName::HostVolumes] {
@@ -36,33 +38,31 @@ pub fn text(changes: &[StateChange], new: &Replay, limit: Option<usize>) -> Resu
     });
     let lines = lines.filter(|line| !BOOKKEEPING.iter().any(|name| line.field.ends_with(name)));
     let lines: Vec<_> = lines.filter(|line| !line.field.starts_with("/Events")).collect();
-    let sentences = lines.chunk_by(|a, b| a.id == b.id).filter_map(|lines| sentence(lines, new, &names));
-    let text: String =
-        sentences.take(limit.unwrap_or(usize::MAX)).map(|line| visible(&line).into_owned() + "\n").collect();
-    Ok(if text.is_empty() { text } else { text + "\n" })
+    Ok(lines.chunk_by(|a, b| a.id == b.id).filter_map(|lines| sentence(lines, new, &names)).collect())
 }
 
-/// Says how many rows of each table differ, in place of a long list of fields. Returns `None` if the list is short.
-pub fn counts(changes: &[StateChange]) -> Option<String> {
+/// Says how many rows of each table differ, in place of a long list of fields. Returns false if the list is short.
+pub fn add_counts(card: &mut Card, changes: &[StateChange]) -> bool {
     let lines = changes.iter().filter_map(|change| match change {
         StateChange::Row(_, line) if !line.is_index_only() => Some(line),
         _ => None,
     });
     let lines: Vec<_> = lines.collect();
     if lines.len() <= MAX_TABLE_LINES {
-        return None;
+        return false;
     }
     let mut tables: BTreeMap<&str, BTreeMap<&str, usize>> = BTreeMap::new();
     for line in lines.chunk_by(|a, b| a.id == b.id).filter_map(|row| row.first()) {
         *tables.entry(line.id.table.name()).or_default().entry(line.change).or_default() += 1;
     }
-    let width = tables.keys().map(|table| table.len()).max().unwrap_or_default();
-    let mut text = String::new();
+    let mut summary = CardTable::new([Heading::text("Table"), Heading::text("Rows")]);
     for (table, counts) in tables {
         let counts: Vec<_> = counts.iter().map(|(change, rows)| format!("{rows} {change}")).collect();
-        text += &format!("{table:width$}  {}\n", counts.join(", "));
+        summary.row(vec![table.into(), counts.join(", ").into()]);
     }
-    Some(text + &format!("\nTo see the {} changes, add --tables, --filter, --limit or --json.\n", lines.len()))
+    card.table(summary);
+    card.sentences(format!("To see the {} changes, add --tables, --filter, --limit or --json.", lines.len()));
+    true
 }
 
 /// Returns the noun for a row of a table, or `None` if people do not manage its rows.

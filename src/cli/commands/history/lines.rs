@@ -18,6 +18,7 @@ use raftscope::query::filter::{EntryType, Filter, carried};
 use raftscope::query::history::senders::Namesakes;
 use raftscope::query::history::subject::Subject;
 use raftscope::query::history::{Act, ActHistory, ActValidity, Event, Folded, OperationList, Scope, Wanted, fold};
+use raftscope::render::card::{Card, Value};
 use raftscope::render::table::Clip;
 use raftscope::render::{Cell, Field, Format, RowWriter, Tone};
 use raftscope::replay::base::Base;
@@ -286,7 +287,8 @@ impl<'p> EventLines<'p> {
         self.shown_time = Some(time);
         let about = if time_from.is_some() { "about " } else { "" };
         let [day, clock, zone] = [TimeStyle::Date, TimeStyle::Clock, TimeStyle::Zone].map(|style| style.of(time));
-        self.output.ready_text(&format!("{day}, the {what} begins at {about}{clock} {zone}\n"))
+        let beginning = Value::from(format!("{day}, the {what} begins at {about}{clock} {zone}"));
+        self.output.cards(&[Card::of_sentences([beginning.toned(Tone::Dim)])])
     }
 
     /// Ends the table. Returns false if no event was printed.

@@ -3,6 +3,7 @@
 use raftscope::error::Error;
 use raftscope::query::questions::contents::{JobSize, SnapshotContents, TableSize};
 use raftscope::render::Field;
+use raftscope::render::card::Card;
 use raftscope::render::table::Clip;
 
 use crate::cli::output::format::Output;
@@ -28,7 +29,8 @@ static JOBS: &[Field<JobSize>] = &[
 pub fn print(contents: &SnapshotContents, output: &Output) -> Result<(), Error> {
     let SnapshotContents { index, records, more_jobs, .. } = contents;
     let part = if contents.complete { "" } else { " before the damage" };
-    output.text(&format!("\nThe snapshot at index {index}: {records} records, {}{part}\n\n", size(contents.bytes)))?;
+    let size = size(contents.bytes);
+    output.caption(Card::new(format!("The snapshot at index {index}: {records} records, {size}{part}")))?;
     output.rows(TABLES).write_all(&contents.tables)?;
     if contents.jobs.is_empty() {
         return Ok(());
@@ -36,7 +38,7 @@ pub fn print(contents: &SnapshotContents, output: &Output) -> Result<(), Error> 
     let listed = contents.jobs.len();
     let which =
         if *more_jobs > 0 { format!("The {listed} largest of {} jobs", listed + more_jobs) } else { "Jobs".into() };
-    output.text(&format!("\n{which}, each with its children\n\n"))?;
+    output.caption(Card::new(format!("{which}, each with its children")))?;
     output.rows(JOBS).write_all(&contents.jobs)
 }
 

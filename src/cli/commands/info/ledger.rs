@@ -1,10 +1,12 @@
 //! Describes a ledger for `info`.
 
+use raftscope::cluster::words::times;
 use raftscope::ledger::{CountGap, LedgerFile, LedgerInfo, RangeCoverage};
 use raftscope::render::Format;
+use raftscope::render::card::Card;
 use raftscope::replay::range::Range;
 
-use super::shortened;
+use super::{entries_words, shortened};
 use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -26,46 +28,39 @@ pub fn print(ledger: &LedgerFile, output: &Output, reporter: &Reporter) -> Resul
     match output.style.format {
         Format::Json => output.document(&info),
         Format::Ndjson | Format::Csv => output.records(COLUMNS, [&info]),
-        _ => output.exact_text(&summary(&info)),
+        _ => output.cards(&[summary(&info)]),
     }?;
     // As in a log, an entry of an unknown type is not damage.
     Ok(if info.complete && unreadable.undecodable.is_empty() { Exit::Success } else { Exit::Incomplete })
 }
 
-fn summary(info: &LedgerInfo) -> String {
-    let mut text = String::new();
-    let mut line = |label: &str, value: &str| text += &format!("{label:<10} {value}\n");
-    line("Path", &info.path);
-    line("Store", &format!("ledger, schema {}, {} bytes", info.ledger_schema, info.size));
-    line("Cluster", info.cluster_id.as_deref().unwrap_or("unknown"));
-    match info.first_index.zip(info.last_index) {
-        Some((first, last)) => line("Entries", &format!("{}, from index {first} to {last}", info.entries)),
-        None => line("Entries", "none"),
-    }
+fn summary(info: &LedgerInfo) -> Card {
+    let mut card = Card::new(match info.first_index.zip(info.last_index) {
+        Some((first, last)) => entries_words(first, last, info.entries),
+        None => "No entries".to_owned(),
+    });
+    card.fact("Path", &info.path);
+    card.fact("Store", format!("ledger, schema {}, {} bytes", info.ledger_schema, info.size));
+    card.fact("Cluster", info.cluster_id.as_deref().unwrap_or("unknown"));
+    card.fact("Time", info.first_time.zip(info.last_time).map(|(first, last)| times::span(first, last)));
+    card.fact("Expired", info.expired_through.map(|last| format!("entries up to {last}")));
     if info.entries_without_state > 0 {
-        line("", &format!("{} of them with less detail, for lack of a state", info.entries_without_state));
-    }
-    if let Some((first, last)) = info.first_time.zip(info.last_time) {
-        line("Time", &raftscope::cluster::words::times::span(first, last));
-    }
-    if let Some(last) = info.expired_through {
-        line("Expired", &format!("entries up to {last}"));
+        card.fact("Detail", format!("less for {} of the entries, for lack of a state", info.entries_without_state));
     }
     if info.gaps.is_empty() {
         let partly = "no entry is missing, but the entries without a state lack some counts";
-        line("Gaps", if info.entries_without_state > 0 { partly } else { "none" });
+        card.fact("Gaps", if info.entries_without_state > 0 { partly } else { "none" });
     }
-    let gaps = shortened(info.gaps.iter().map(ToString::to_string));
-    let count_gaps = shortened(info.count_gaps.iter().map(count_gap_words));
-    for (label, ranges) in [("Gaps", gaps), ("No counts", count_gaps)] {
-        for (position, range) in ranges.iter().enumerate() {
-            line(if position == 0 { label } else { "" }, range);
-        }
+    for gap in shortened(info.gaps.iter().map(ToString::to_string)) {
+        card.fact("Gaps", gap);
+    }
+    for gap in shortened(info.count_gaps.iter().map(count_gap_words)) {
+        card.fact("No counts", gap);
     }
     for (label, rows) in [("Events", info.events), ("Specs", info.specs), ("Problems", info.problems)] {
-        line(label, &rows.to_string());
+        card.fact(label, rows.to_string());
     }
-    text
+    card
 }
 
 fn count_gap_words(gap: &CountGap) -> String {

@@ -3,7 +3,6 @@
 //! `contents.rs` prints the tables that `--types` shows for a snapshot. `ledger.rs` describes a ledger, and
 //! `partial.rs` a printed state or a debug bundle.
 
-use std::fmt::Write as _;
 use std::ops::ControlFlow;
 
 use clap::Args;
@@ -16,6 +15,7 @@ use raftscope::query::questions::contents::SnapshotContents;
 use raftscope::query::questions::info::{
     DatedTerm, EvidenceInfo, IndexRun, LargeEntry, LogTally, ReplayReach, SalvageCount, SnapshotCheck, TypeCount,
 };
+use raftscope::render::card::Card;
 use raftscope::render::table::Clip;
 use raftscope::render::{Field, Format};
 use raftscope::run::input::{NOTHING_TO_CARVE, OVERTAKEN};
@@ -192,13 +192,13 @@ impl InfoCommand {
             },
             (Format::Ndjson | Format::Csv, None) => Ok(output.records(LOG_COLUMNS, [&document])?),
             (_, types) => {
-                output.exact_text(&partial.map_or_else(|| summary(info), |partial| partial.summary(info)))?;
+                output.cards(&[partial.map_or_else(|| summary(info), |partial| partial.summary(info))])?;
                 if let Some(types) = types.as_ref().filter(|types| !types.is_empty()) {
-                    output.text("\n")?;
+                    output.caption(Card::new("The entries by type"))?;
                     output.rows(TYPES).write_all(types)?;
-                    output.text("\nThe largest entries\n\n")?;
+                    output.caption(Card::new("The largest entries"))?;
                     output.rows(LARGEST).write_all(info.largest.unwrap_or_default())?;
-                    output.text("\n")?;
+                    output.caption(Card::new("What fills the log"))?;
                     output.rows(BUSIEST).write_all(info.busiest.iter().flatten())?;
                 }
                 if let Some(snapshot) = &info.contents {
@@ -222,54 +222,59 @@ fn count_carved(carver: &Carver, log: &dyn Log, reporter: &Reporter) -> Result<S
     Ok(count)
 }
 
-/// Describes the log, with one line for each fact.
-fn summary(report: &EvidenceInfo<'_>) -> String {
-    let mut text = String::new();
-    let mut line = |label: &str, value: &str| {
-        // Writing to a String cannot fail.
-        let _ = writeln!(text, "{label:<10} {value}");
-    };
-    line("Path", report.path);
+/// Says which entries the evidence has, or else which state.
+fn headline(info: &EvidenceInfo<'_>) -> String {
+    if let Some((first, last)) = info.first_index.zip(info.last_index) {
+        let until = info.time.map(|last| format!(", until {}", times::of_entry(last))).unwrap_or_default();
+        return entries_words(first, last, info.entries) + &until;
+    }
+    match info.snapshots.iter().rfind(|snapshot| snapshot.problem.is_none()) {
+        Some(snapshot) => format!("No entries, but the state after index {}", snapshot.index),
+        None => "No entries".to_owned(),
+    }
+}
+
+fn entries_words(first: Index, last: Index, count: u64) -> String {
+    format!("Entries {first} to {last} ({count} in all)")
+}
+
+fn summary(report: &EvidenceInfo<'_>) -> Card {
+    let mut card = Card::new(headline(report));
+    card.fact("Path", report.path);
     let store =
         serde_json::to_value(report.store).ok().and_then(|value| value.as_str().map(str::to_owned)).unwrap_or_default();
-    line("Store", &(store + &report.size.map(|size| format!(", {size} bytes")).unwrap_or_default()));
-    let entries = match (report.first_index, report.last_index) {
-        (Some(first), Some(last)) => format!("{}, from index {first} to {last}", report.entries),
-        _ => "none".to_owned(),
-    };
-    let until = report.time.map(|last| format!(", until {}", times::of_entry(last))).unwrap_or_default();
-    line("Entries", &(entries + &until));
+    card.fact("Store", store + &report.size.map(|size| format!(", {size} bytes")).unwrap_or_default());
     for span in terms(report) {
-        line("Term", &span);
+        card.fact("Term", span);
     }
     for index in &report.restores {
         let is_whole = report.gaps.iter().all(|gap| gap.last != *index);
         let missing = if is_whole { "; no entry is missing there" } else { ", after a gap" };
-        line("Restore", &format!("snapshot restored at index {index}{missing}"));
+        card.fact("Restore", format!("snapshot restored at index {index}{missing}"));
     }
     if let Some(count) = report.enterprise_entries {
         let entries = if count == 1 { "entry" } else { "entries" };
-        line("Enterprise", &format!("{count} {entries} of Nomad Enterprise, which raftscope cannot replay"));
+        card.fact("Enterprise", format!("{count} {entries} of Nomad Enterprise, which raftscope cannot replay"));
     }
     for gap in shortened(report.gaps.iter().map(|gap| format!("indexes {} to {} are missing", gap.first, gap.last))) {
-        line("Gap", &gap);
+        card.fact("Gap", gap);
     }
     for damage in shortened(report.damage.iter().map(|damage| damage.detail.clone())) {
-        line("Damage", &damage);
+        card.fact("Damage", damage);
     }
     if let Some(first) = report.undecodable_first {
         let count = report.undecodable;
         let list = first.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         let more = if count > first.len() as u64 { ", …" } else { "" };
-        line("Undecodable", &format!("{count} entries: {list}{more}"));
+        card.fact("Undecodable", format!("{count} entries: {list}{more}"));
     }
     for snapshot in &report.snapshots {
-        line("Snapshot", &snapshot_words(snapshot));
+        card.fact("Snapshot", snapshot_words(snapshot));
     }
-    line("Base", &base_words(&report.window));
-    line("States", &states_words(&report.window));
+    card.fact("Base", base_words(&report.window));
+    card.fact("States", states_words(&report.window));
     if let Some(salvaged) = &report.salvaged {
-        line("Carved", &carved_words(salvaged));
+        card.fact("Carved", carved_words(salvaged));
     }
     match report.servers {
         Some(configuration) => {
@@ -278,26 +283,26 @@ fn summary(report: &EvidenceInfo<'_>) -> String {
                 None => format!("entry {}", configuration.index),
             };
             for Server { suffrage, address, id } in &configuration.servers {
-                line("Server", &format!("{suffrage} {address} ({id}, by {source})"));
+                card.fact("Server", format!("{suffrage} {address} ({id}, by {source})"));
             }
         }
-        None => line("Servers", "not named by any entry or snapshot"),
+        None => card.fact("Servers", "not named by any entry or snapshot"),
     }
     if let Some(chosen) = report.chosen {
-        line("Version", &format!("Nomad {}", chosen.versions()));
+        card.fact("Version", format!("Nomad {}", chosen.versions()));
     }
-    line("Writer", &writer(report));
+    card.fact("Writer", writer(report));
     if let Some(term) = report.stable.current_term {
         let vote = match (&report.stable.last_vote_candidate, report.stable.last_vote_term) {
             (Some(candidate), Some(term)) => format!(", last vote for {candidate} in term {term}"),
             _ => String::new(),
         };
-        line("Stable", &format!("current term {term}{vote}"));
+        card.fact("Stable", format!("current term {term}{vote}"));
     }
     for option in &report.suggested_options {
-        line("Try", &format!("{option}: bodies of this type have exactly the shape of job restarts"));
+        card.fact("Try", format!("{option}: bodies of this type have exactly the shape of job restarts"));
     }
-    text
+    card
 }
 
 fn carved_words(salvaged: &SalvageCount) -> String {
@@ -336,7 +341,7 @@ fn terms(report: &EvidenceInfo<'_>) -> Vec<String> {
 
 /// Says which releases of Nomad can have written the log.
 fn writer(report: &EvidenceInfo<'_>) -> String {
-    let Some(writer) = &report.writer else { return "unknown: no entry tells".to_owned() };
+    let Some(writer) = &report.writer else { return "unknown, because no entry shows it".to_owned() };
     let range = match (writer.release.at_least, writer.release.before) {
         (Some(least), Some(before)) => format!("{least} or newer, before {before}"),
         (Some(least), None) => format!("{least} or newer"),

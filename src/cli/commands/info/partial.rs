@@ -5,7 +5,7 @@ use raftscope::evidence::Evidence;
 use raftscope::evidence::coverage::{CoverageRow, PartialSource};
 use raftscope::fsm::table::TableName;
 use raftscope::query::questions::info::EvidenceInfo;
-use raftscope::render::text::visible;
+use raftscope::render::card::Card;
 use raftscope::replay;
 use serde::Serialize;
 
@@ -38,16 +38,13 @@ impl PartialInfo {
         }))
     }
 
-    pub fn summary(&self, info: &EvidenceInfo<'_>) -> String {
-        let mut lines = vec![("Path", info.path.to_owned()), ("Store", self.source.to_string())];
-        lines.extend(info.snapshots.iter().map(|state| ("State", format!("after index {}", state.index))));
-        if let Some(chosen) = info.chosen {
-            lines.push(("Version", format!("Nomad {}", chosen.versions())));
-        }
-        lines.push(("Whole", if self.whole.is_empty() { "no table".to_owned() } else { self.whole.join(", ") }));
-        if let Some(lack) = &self.lack {
-            lines.push(("Limits", lack.clone()));
-        }
-        lines.iter().map(|(label, value)| format!("{label:<10} {}\n", visible(value))).collect()
+    pub fn summary(&self, info: &EvidenceInfo<'_>) -> Card {
+        let mut card = Card::new(super::headline(info));
+        card.fact("Path", info.path);
+        card.fact("Store", self.source.to_string());
+        card.fact("Version", info.chosen.map(|chosen| format!("Nomad {}", chosen.versions())));
+        card.fact("Whole", if self.whole.is_empty() { "no table".to_owned() } else { self.whole.join(", ") });
+        card.fact("Limits", self.lack.as_ref());
+        card
     }
 }

@@ -1,6 +1,7 @@
 //! Names the entry of the first negative count above a table on a terminal, where its row can be screens away.
 
 use raftscope::audit::words::job_name;
+use raftscope::render::card::Card;
 
 use super::counts::MARK;
 use super::row::LogRow;
@@ -12,7 +13,7 @@ const MAX_WAITING_ROWS: usize = 4096;
 #[derive(Default)]
 pub(super) struct WaitingRows {
     pub rows: Vec<LogRow>,
-    pub heading: Option<String>,
+    pub heading: Option<Card>,
 }
 
 impl WaitingRows {
@@ -21,7 +22,8 @@ impl WaitingRows {
             row.counts.of_parent.iter().chain(&row.counts.others).find(|counts| counts.is_first_negative)
         {
             let name = job_name(&counts.parent);
-            self.heading = Some(format!("A count of {name} goes negative at entry {}, marked {MARK}.\n\n", row.index));
+            self.heading =
+                Some(Card::new(format!("A count of {name} goes negative at entry {}, marked {MARK}.", row.index)));
         }
         self.rows.push(row);
     }

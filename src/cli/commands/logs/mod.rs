@@ -413,7 +413,7 @@ impl<'p> Pass<'p> {
     fn print_waiting_rows(&mut self) -> Result<(), CommandError> {
         let Some(WaitingRows { rows, heading }) = self.waiting.take() else { return Ok(()) };
         if let Some(heading) = heading {
-            self.command.output.text(&heading)?;
+            self.command.output.caption(heading)?;
             pager::open_at_next(counts::MARK);
         }
         Ok(rows.iter().try_for_each(|row| self.out.row(row))?)

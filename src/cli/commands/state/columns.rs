@@ -4,6 +4,7 @@ use raftscope::cluster::words::times;
 use raftscope::error::Error;
 use raftscope::fsm::table::TableName;
 use raftscope::query::questions::diff::TableRows;
+use raftscope::render::card::Card;
 use raftscope::render::csv::CsvRows;
 use raftscope::render::table::{Clip, Heading, Table};
 use raftscope::render::{Cell, Tone};
@@ -47,7 +48,7 @@ pub fn print_moment(output: &Output, replay: &Replay) -> Result<(), Error> {
     let time = EntryTime::at(&*replay.evidence.log, index)?;
     let time = time.map(|at| format!("at {}, ", times::of_entry(at))).unwrap_or_default();
     let scope = if replay.evidence.log.facts().excerpt.is_some() { " of the excerpt" } else { "" };
-    output.text(&format!("The state {time}after entry {index}{scope}\n\n"))
+    output.cards(&[Card::new(format!("The state {time}after entry {index}{scope}"))])
 }
 
 /// Prints rows as CSV. A row leaves out the fields that do not apply, so the columns are collected from all rows.
@@ -71,10 +72,9 @@ pub fn print_tables(
     printer: &mut TablePrinter<'_>,
 ) -> Result<(), Error> {
     let with_rows = tables.iter().zip(sizes).filter(|((_, rows), _)| !rows.is_empty());
-    for (position, ((table, rows), size)) in with_rows.enumerate() {
-        let break_before = if position > 0 { "\n" } else { "" };
+    for ((table, rows), size) in with_rows {
         let whole = if *size > rows.len() { format!(" of {size}") } else { String::new() };
-        output.ready_text(&format!("{break_before}{} ({}{whole})\n\n", table.name(), rows.len()))?;
+        output.caption(Card::new(format!("{} ({}{whole})", table.name(), rows.len())))?;
         // The name of a column of numbers begins with `#`.
         let heading = |column: &'static str| {
             let text = column.trim_start_matches('#');

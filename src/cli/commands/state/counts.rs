@@ -5,6 +5,7 @@ use raftscope::error::Error;
 use raftscope::fsm::row::Children;
 use raftscope::fsm::table::TableName;
 use raftscope::query::filter::{Filter, JobFact};
+use raftscope::render::card::Card;
 use raftscope::render::{Field, Format};
 use raftscope::replay::Replay;
 use raftscope::types::JobKey;
@@ -89,7 +90,7 @@ impl KnownCounts {
         let rows: Vec<_> = self.rows.iter().take(limit).collect();
         match output.style.format {
             Format::Table => {
-                output.ready_text(&format!("{table} ({})\n\n", rows.len()))?;
+                output.caption(Card::new(format!("{table} ({})", rows.len())))?;
                 output.rows(FIELDS).write_all(rows)
             }
             Format::Csv => output.rows(FIELDS).write_all(rows),

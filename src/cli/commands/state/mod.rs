@@ -17,6 +17,7 @@ use raftscope::fsm::state::State;
 use raftscope::fsm::table::{Printed, TableName};
 use raftscope::query::questions::diff::TableRows;
 use raftscope::render::Format;
+use raftscope::render::card::Card;
 use raftscope::replay::Replay;
 use raftscope::rows::TablePrinter;
 use raftscope::run::replaying;
@@ -183,7 +184,7 @@ impl StateCommand {
                 columns::print_tables(&self.output, &chosen, &sizes, printer)?;
                 let claims = claims::of_rows(&chosen, replay)?;
                 if !claims.is_empty() {
-                    self.output.ready_text(&format!("\nClaims of these volumes ({})\n\n", claims.len()))?;
+                    self.output.caption(Card::new(format!("Claims of these volumes ({})", claims.len())))?;
                     self.output.rows(claims::FIELDS).write_all(&claims)?;
                 }
             }

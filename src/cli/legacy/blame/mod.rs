@@ -10,6 +10,7 @@ use raftscope::entry::message_type::short;
 use raftscope::fsm::row::Children;
 use raftscope::fsm::state::State;
 use raftscope::query::filter::JobFact;
+use raftscope::render::card::Card;
 use raftscope::render::table::Clip;
 use raftscope::render::{Cell, Field, Format, Tone};
 use raftscope::run::replaying;
@@ -136,7 +137,8 @@ impl BlameCommand {
             return Ok(self.output.document(&BlameDocument { schema_version: 1, namespace, job, children, units })?);
         }
         if self.output.style.format == Format::Table {
-            self.output.text(&format!("{parent}: {}\n\n", children.map_or("no children counts".into(), counts)))?;
+            let counts = children.map_or("no children counts".into(), counts);
+            self.output.caption(Card::new(format!("{parent}: {counts}")))?;
         }
         Ok(self.output.rows(FIELDS).write_all(units)?)
     }
