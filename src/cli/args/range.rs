@@ -14,8 +14,8 @@ pub struct RangeFlags {
     /// ("2026-11-30 15:30"), and -3 is the third last entry.
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
     until: Option<LogMoment>,
-    /// Stop at this index, counted as in Nomad: 0 is the last entry, and -3 is three entries before it. That is one
-    /// entry earlier than --until -3.
+    /// Stop at this index. As in Nomad, 0 is the last entry and -1 is the one before it. For --until, -1 is the last
+    /// entry.
     #[arg(long, value_name = "N", allow_hyphen_values = true, conflicts_with = "until", value_parser = nomads_index)]
     last_index: Option<LogMoment>,
     #[command(flatten)]

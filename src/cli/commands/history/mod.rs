@@ -11,6 +11,7 @@ use raftscope::ledger::LedgerFile;
 use raftscope::query::history::subject::{self, Haystack, Subject};
 use raftscope::query::history::{ActHistory, ActValidity, OperationList, Wanted};
 use raftscope::replay::Replay;
+use raftscope::replay::notes::{Level, Notes};
 use raftscope::replay::range::LogMoment;
 use raftscope::rows::LogBodies;
 use raftscope::types::Index;
@@ -158,7 +159,13 @@ impl HistoryCommand {
 
     /// Prints the history from a ledger, which has the acts of people and the lives of jobs for as long as it was kept.
     fn of_ledger(&self, ledger: &LedgerFile, reporter: &Reporter) -> Result<Verdict, CommandError> {
-        let span = ledger.event_span(&committed(ledger, self.selection.range, &self.replay, reporter)?, reporter)?;
+        let range = committed(ledger, self.selection.range, &self.replay, reporter)?;
+        let mut range_notes = HeldNotes::default();
+        let span = ledger.event_span(&range, &mut range_notes)?;
+        // A range without current entries can still have undone acts, and is then not empty.
+        if span.entries.is_some() {
+            range_notes.report(reporter);
+        }
         if let Some(warning) = ledger.unrecorded_events()? {
             reporter.warn(warning);
             if ledger.first_event()?.is_none() {
@@ -188,7 +195,27 @@ impl HistoryCommand {
             lines.print_with(acts, &operations, &namesakes)
         })?;
         lines.print_operations(Index(u64::MAX), &namesakes)?;
-        lines.finish()?;
+        if !lines.finish()? {
+            range_notes.report(reporter);
+        }
         Ok(judge(&span, reporter))
+    }
+}
+
+/// Keeps notes until it is known whether they apply.
+#[derive(Default)]
+struct HeldNotes(Vec<(Level, String)>);
+
+impl HeldNotes {
+    fn report(&mut self, mut reporter: &Reporter) {
+        for (level, text) in self.0.drain(..) {
+            reporter.add(level, text);
+        }
+    }
+}
+
+impl Notes for HeldNotes {
+    fn add(&mut self, level: Level, text: String) {
+        self.0.push((level, text));
     }
 }

@@ -179,11 +179,11 @@ impl RestartsCommand {
             restarts.sort_by(|a, b| (a.restart.first, &a.restart.job).cmp(&(b.restart.first, &b.restart.job)));
         } else if let [ListedRestart { restart: first, .. }, ..] = singles.as_slice() {
             let what = match singles.len() {
-                1 => format!("a restart of a single allocation, {}, is", first.id),
-                n => format!("{n} restarts of single allocations, the first {}, are", first.id),
+                1 => format!("{}, a restart of a single allocation", first.id),
+                n => format!("{n} restarts of single allocations, the first of which is {}", first.id),
             };
             reporter.note(format!(
-                "{what} not listed: nothing tells it from `nomad alloc restart` or `nomad alloc stop`; --single lists it"
+                "--single also lists {what}; that can be a `nomad alloc restart` or a `nomad alloc stop`"
             ));
         }
         restarts.truncate(self.selection.max_rows());

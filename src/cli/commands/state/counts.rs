@@ -8,7 +8,7 @@ use raftscope::query::filter::{Filter, JobFact};
 use raftscope::render::card::Card;
 use raftscope::render::{Field, Format};
 use raftscope::replay::Replay;
-use raftscope::types::JobKey;
+use raftscope::types::{Index, JobKey};
 use serde::Serialize;
 use serde_json::json;
 
@@ -47,6 +47,7 @@ static FIELDS: &[Field<SummaryRow>] = &[
 
 /// The selected parents after the last entry of a replay's range.
 pub struct KnownCounts {
+    index: Index,
     rows: Vec<SummaryRow>,
     /// The number of parents whose counts are unknown.
     unknown: usize,
@@ -57,7 +58,7 @@ impl KnownCounts {
     pub fn find(replay: &Replay, filter: &Filter) -> Option<Self> {
         let reconstruction = replay.reconstruction();
         let index = replay.range.1;
-        let mut counts = KnownCounts { rows: Vec::new(), unknown: 0 };
+        let mut counts = KnownCounts { index, rows: Vec::new(), unknown: 0 };
         for (parent, balance) in reconstruction.range_with(index)?.balances_after(index) {
             if balance.has_counters == Some(false) || !selects(filter, parent) {
                 continue;
@@ -75,14 +76,17 @@ impl KnownCounts {
         (!counts.rows.is_empty()).then_some(counts)
     }
 
-    /// Returns a clause that says what the output lacks.
-    pub fn limits(&self) -> String {
-        let printed = "only the reconstructed Children of parents are printed, and all other fields, rows and tables \
-                       are left out";
-        match self.unknown {
-            0 => printed.to_owned(),
-            parents => format!("{printed}, including {} with unknown counts", counted(parents, "parent")),
-        }
+    /// Says what the output lacks, and how to get it.
+    pub fn warning(&self) -> String {
+        let omission = match self.unknown {
+            0 => String::new(),
+            parents => format!(", and not those of {} with unknown counts", counted(parents, "parent")),
+        };
+        format!(
+            "the state after entry {} is missing, so only the reconstructed Children of parents are printed{omission}. \
+             For the rest, give a backup with --backup FILE (-v says more)",
+            self.index
+        )
     }
 
     pub fn print(&self, output: &Output, limit: usize) -> Result<(), Error> {

@@ -223,7 +223,8 @@ impl StateCommand {
     fn print_counts(&self, counts: &KnownCounts, reason: &str, reporter: &Reporter) -> Result<Verdict, CommandError> {
         counts.print(&self.output, self.selection.max_rows())?;
         // The output looks like a whole state, so even a quiet run warns.
-        reporter.immediate().warn(format!("{}: {reason}", counts.limits()));
+        reporter.immediate().warn(counts.warning());
+        reporter.detail(reason);
         Ok(Verdict::Inconclusive)
     }
 
