@@ -236,7 +236,7 @@ fn server_table(servers: &[ServerSummary]) -> CardTable {
     for server in servers {
         let range = server.first_index.zip(server.last_index).map(|(first, last)| range_words(first, last));
         table.row(vec![
-            server.path.as_str().into(),
+            Cell::from(&server.path),
             range.unwrap_or("no log".to_owned()).into(),
             server.last_term.map(Cell::from).unwrap_or_default(),
             server.snapshot_index.map(Cell::from).unwrap_or_default(),

@@ -34,7 +34,9 @@ impl ManCommand {
             page = subcommand.ok_or_else(|| CommandError::usage(format!("man: there is no command `{name}`{hint}")))?;
         }
         if terminal::width().is_some() {
-            return crate::cli::print_paged(&help::in_full(&crate::cli::Cli::command(), self.command.as_deref()));
+            return crate::cli::print_paged(
+                help::in_full(&crate::cli::Cli::command(), self.command.as_deref()).as_bytes(),
+            );
         }
         let examples = page.get_before_help().map(examples).unwrap_or_default();
         let mut roff = Vec::new();

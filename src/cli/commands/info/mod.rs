@@ -3,6 +3,7 @@
 //! `contents.rs` prints the tables that `--types` shows for a snapshot. `ledger.rs` describes a ledger, and
 //! `partial.rs` a printed state or a debug bundle.
 
+use std::fmt::Display;
 use std::ops::ControlFlow;
 
 use clap::Args;
@@ -234,7 +235,7 @@ fn headline(info: &EvidenceInfo<'_>) -> String {
     }
 }
 
-fn entries_words(first: Index, last: Index, count: u64) -> String {
+fn entries_words(first: Index, last: Index, count: impl Display) -> String {
     format!("Entries {first} to {last} ({count} in all)")
 }
 
