@@ -184,6 +184,9 @@ fn entries(first: Index, last: Index) -> String {
 fn overlap(shared: &Shared) -> String {
     let verb = |count: u64| if count == 1 { "is" } else { "are" };
     let Shared { first_index, last_index, entries: total, equal, on_all } = *shared;
+    if equal == total && on_all == total {
+        return format!("{}; {total} {} on every server and equal", entries(first_index, last_index), verb(total));
+    }
     format!(
         "{}; {total} {} on at least two servers, {equal} {} equal, and {on_all} {} on every server",
         entries(first_index, last_index),

@@ -55,11 +55,11 @@ static FIELDS: &[Field<Hit>] = &[
     Field::text("Time", "").shown(|hit| Cell::time(hit.at.time.map(|at| at.time))),
     Field::number("Index", "index"),
     Field::number("Term", "term").spare().shown(|hit| Cell::term(hit.at.term)),
-    Field::text("Entry", "entry").shown(|hit| short(&hit.at.entry).into()),
+    Field::text("Entry", "entry").spare().shown(|hit| short(&hit.at.entry).into()),
     Field::text("Table", "table").spare(),
     Field::text("Row", "row").clipped(Clip::Middle),
     Field::text("Value", "value").shown(|hit| String::from_utf8_lossy(&hit.output.value.0).into()),
-    Field::text("By", "by").spare(),
+    Field::text("By", "by"),
 ];
 
 /// Find the entry at which a jq expression first became true.

@@ -72,11 +72,17 @@ struct Column {
     widest_cell: usize,
     /// The width of the column in a pipe. It ignores cells that are wider than [`piped::WIDEST_ALIGNED`].
     widest_aligned_cell: usize,
-    /// The number of cells whose widest word has each width.
-    word_widths: BTreeMap<usize, usize>,
+    /// The cells, grouped by the width of their widest word.
+    word_widths: BTreeMap<usize, CellGroup>,
     /// True if any cell below the heading is not empty.
     has_text: bool,
     has_star: bool,
+}
+
+#[derive(Default)]
+struct CellGroup {
+    count: usize,
+    widest_cell: usize,
 }
 
 impl Column {
@@ -104,7 +110,12 @@ impl Column {
     }
 
     fn cells_with_word_of_at_least(&self, width: usize) -> usize {
-        self.word_widths.range(width..).map(|(_, cells)| cells).sum()
+        self.word_widths.range(width..).map(|(_, cells)| cells.count).sum()
+    }
+
+    /// Returns the width at which no cell wraps, apart from those with a word that is wider than `limit`.
+    fn widest_cell_with_words_up_to(&self, limit: usize) -> usize {
+        self.word_widths.range(..=limit).map(|(_, cells)| cells.widest_cell).fold(limit, usize::max)
     }
 
     /// Returns true if the cell reports an error in a column that a narrow terminal would leave out.
@@ -122,7 +133,9 @@ impl Column {
         if width <= piped::WIDEST_ALIGNED {
             self.widest_aligned_cell = self.widest_aligned_cell.max(width);
         }
-        *self.word_widths.entry(words::widest(&cell.text)).or_default() += 1;
+        let group = self.word_widths.entry(words::widest(&cell.text)).or_default();
+        group.count += 1;
+        group.widest_cell = group.widest_cell.max(width);
         self.has_text |= width > 0;
         self.has_star |= cell.is_starred;
     }
@@ -157,8 +170,10 @@ pub struct Table<'w> {
     layout: Option<TableLayout>,
     /// The date and zone that were printed last. On a terminal, cells show only the time of day.
     day: Option<String>,
-    /// The headings of the columns that the terminal has no room for, until the table has named them.
-    unreported_columns: Vec<&'static str>,
+    /// The headings of the columns that the terminal has had no room for.
+    dropped_columns: Vec<&'static str>,
+    /// The number of those columns that the table has named.
+    reported_columns: usize,
 }
 
 impl<'w> Table<'w> {
@@ -173,7 +188,8 @@ impl<'w> Table<'w> {
             buffered: Vec::new(),
             layout: None,
             day: None,
-            unreported_columns: Vec::new(),
+            dropped_columns: Vec::new(),
+            reported_columns: 0,
         }
     }
 
@@ -235,7 +251,8 @@ impl<'w> Table<'w> {
     }
 
     fn report_dropped_columns(&mut self) -> Result<(), Error> {
-        let headings = std::mem::take(&mut self.unreported_columns);
+        let first = std::mem::replace(&mut self.reported_columns, self.dropped_columns.len());
+        let headings = self.dropped_columns.get(first..).unwrap_or_default();
         if headings.is_empty() {
             return Ok(());
         }
@@ -256,7 +273,8 @@ impl<'w> Table<'w> {
     }
 
     /// Changes the layout if a row after the buffered ones does not fit it. That is the case for an error in a column
-    /// that may be left out, and for a longer word. If rows stay on one line, it is the case for any longer cell.
+    /// that may be left out, for its first text, and for a longer word.
+    /// If rows stay on one line, it is the case for any longer cell.
     fn widen_for_late_row(&mut self, cells: &[Cell]) -> Result<(), Error> {
         let mut grew = false;
         for (column, cell) in self.columns.iter_mut().zip(cells) {
@@ -265,7 +283,8 @@ impl<'w> Table<'w> {
             } else {
                 cell.text.width() > column.widest_word() && words::widest(&cell.text) > column.widest_word()
             };
-            if is_longer || column.could_hide_error(cell) {
+            let is_first_text = !column.has_text && !cell.text.is_empty();
+            if is_longer || is_first_text || column.could_hide_error(cell) {
                 column.measure(cell);
                 grew = true;
             }
@@ -287,14 +306,14 @@ impl<'w> Table<'w> {
     /// Chooses the layout, and writes the heading if the layout is new.
     fn lay_out(&mut self) -> Result<(), Error> {
         let layout = self.best_layout();
-        if self.layout.as_ref() == Some(&layout) {
-            return Ok(());
-        }
         for (position, column) in self.columns.iter().enumerate() {
             let heading = column.heading.label();
-            if !layout.shows(position) && column.has_text && !self.unreported_columns.contains(&heading) {
-                self.unreported_columns.push(heading);
+            if !layout.shows(position) && column.has_text && !self.dropped_columns.contains(&heading) {
+                self.dropped_columns.push(heading);
             }
+        }
+        if self.layout.as_ref() == Some(&layout) {
+            return Ok(());
         }
         let heading: Vec<Cell> =
             self.columns.iter().map(|column| Cell::toned(column.heading.text, Tone::Heading)).collect();

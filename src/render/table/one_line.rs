@@ -31,7 +31,7 @@ impl OneLineLayout {
     /// 1. Drop the columns that may be left out, from the right.
     /// 2. Narrow the gaps between the columns.
     /// 3. Shorten the cells of the columns that allow it.
-    /// 4. Drop the first of those columns, and then the last.
+    /// 4. Drop those columns, and then the other wide columns of text, from the left.
     pub(super) fn new(columns: &[Column], terminal_width: usize) -> Option<Self> {
         let columns = columns.iter().enumerate().map(|(position, column)| FittedColumn {
             position,
@@ -49,17 +49,19 @@ impl OneLineLayout {
         if layout.width() > terminal_width {
             layout.gap = " ";
         }
-        if let Some(clipped) = layout.clone().clipped_to(terminal_width) {
-            return Some(clipped);
+        loop {
+            if let Some(clipped) = layout.clone().clipped_to(terminal_width) {
+                return Some(clipped);
+            }
+            let dropped = layout.next_to_drop()?;
+            layout.columns.remove(dropped);
         }
-        let first_clipped = layout.columns.iter().position(|column| column.clip.is_some())?;
-        layout.columns.remove(first_clipped);
-        if let Some(clipped) = layout.clone().clipped_to(terminal_width) {
-            return Some(clipped);
-        }
-        let last_clipped = layout.columns.iter().rposition(|column| column.clip.is_some())?;
-        layout.columns.remove(last_clipped);
-        layout.clipped_to(terminal_width)
+    }
+
+    fn next_to_drop(&self) -> Option<usize> {
+        let is_wide_text = |column: &FittedColumn| !column.is_number && column.width > MIN_CLIPPED_WIDTH;
+        let first_clipped = self.columns.iter().position(|column| column.clip.is_some());
+        first_clipped.or(self.columns.iter().position(is_wide_text))
     }
 
     pub(super) fn shows(&self, position: usize) -> bool {

@@ -86,6 +86,8 @@ impl TerminalLayout {
             };
             if column.heading.is_spare { spares.push(shown) } else { self.columns.push(shown) }
         }
+        // An empty column must not take the room of one that has something to show.
+        spares.sort_by_key(|spare| columns.get(spare.position).is_some_and(|column| !column.has_text));
         for spare in spares {
             self.columns.push(spare);
             if self.is_too_wide() {
@@ -132,12 +134,12 @@ impl TerminalLayout {
 
     fn is_too_wide(&self) -> bool {
         let with_gaps: usize = self.with_room().map(|column| column.width + GAP.len()).sum();
-        with_gaps > self.terminal_width + GAP.len()
+        with_gaps.saturating_sub(GAP.len()) > self.terminal_width
     }
 
     fn share_spare_room(&mut self, columns: &[Column]) {
-        let wanted = self.with_room().filter_map(|shown| columns.get(shown.position));
-        let wanted: Vec<u16> = wanted.map(|column| to_u16(column.widest_cell)).collect();
+        let wanted = self.with_room().filter_map(|shown| Some(shown.wanted_width(columns.get(shown.position)?)));
+        let wanted: Vec<u16> = wanted.map(to_u16).collect();
         let minimums: Vec<u16> = self.with_room().map(|shown| to_u16(shown.width)).collect();
         // comfy-table counts one character for a border, and the gap that replaces it is wider.
         let room = self.terminal_width.saturating_sub(wanted.len().saturating_sub(1) * (GAP.len() - 1));
@@ -206,6 +208,11 @@ impl ShownColumn {
     fn narrowest(&self, column: &Column) -> usize {
         let least = if self.clip.is_some() { MIN_CLIPPED_WIDTH } else { 1 };
         columns_of(column.heading.text).max(least)
+    }
+
+    /// A cell that moves below its row needs no room in the column.
+    fn wanted_width(&self, column: &Column) -> usize {
+        if self.clip.is_some() { column.widest_cell } else { column.widest_cell_with_words_up_to(self.width) }
     }
 
     fn has_room_for(&self, cell: &Cell) -> bool {

@@ -58,8 +58,8 @@ const OPERANDS: &str = "JOB selects one job and its children, as in `web` or `sh
                         directory, a copy of its log or a log in JSON; \
                         it defaults to the current directory";
 
-const STATUS_NOTE: &str = "the filter on status matches only the status that an entry carries for a job, and not a \
-                           change such as running → dead; `raftscope timeline` filters by the status after each entry";
+const STATUS_NOTE: &str = "status= matches only the status that an entry carries; for the status after each entry, use \
+                           `raftscope timeline`";
 
 /// Print the decoded entries of the log.
 #[derive(Args, Debug)]

@@ -74,7 +74,7 @@ fn carve(pass: &mut Pass<'_>, carver: &Carver, log: &dyn Log, (from, to): (Index
             if pass.is_done() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
     }
-    pass.reporter.note(format!("{} entries are carved; they are no part of the log", pass.printed - before));
+    pass.reporter.note(format!("{} entries are carved; they are not part of the log", pass.printed - before));
     if !carver.is_unchanged() {
         pass.reporter.warn(OVERTAKEN);
     }

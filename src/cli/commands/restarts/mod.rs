@@ -335,7 +335,7 @@ fn no_such(id: &str, restarts: &[&ListedRestart]) -> CommandError {
         ids.push("…");
     }
     let there =
-        if ids.is_empty() { "there is none in this log".to_owned() } else { format!("there are {}", ids.join(", ")) };
+        if ids.is_empty() { "this log has none".to_owned() } else { format!("this log has {}", ids.join(", ")) };
     CommandError::usage(format!("--id: no restart `{id}`; {there}"))
 }
 
