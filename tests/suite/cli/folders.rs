@@ -115,7 +115,7 @@ fn a_folder_does_not_hide_the_child_job_that_it_is_named_after() {
 fn an_archived_log_wins_over_a_backup_of_its_last_entry() {
     let folder = Folder::with(&[("raft.tar.xz", LOG), ("backup.snap", BACKUP)]);
     folder.expect_silent_choice("raft.tar.xz");
-    snapshot!(folder.run("info .").expect_code(0).head(1));
+    snapshot!(folder.run("info .").expect_code(0).grep("raft.db"));
 }
 
 #[test]

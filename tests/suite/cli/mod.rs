@@ -26,3 +26,4 @@ mod reference;
 mod suggestions;
 pub mod terminal;
 mod usage;
+mod whole_words;

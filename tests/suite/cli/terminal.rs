@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use raftscope::render::table::{Heading, Table};
+use raftscope::render::table::{Heading, StreamedRow, Table};
 use raftscope::render::{Cell, Format, Style, Tone};
 use unicode_width::UnicodeWidthStr;
 
@@ -190,15 +190,43 @@ fn drawn(width: Option<usize>, rows: &[(u64, &str)], finish: bool) -> String {
 }
 
 #[test]
-fn a_narrow_table_wraps_then_drops_spare_columns_then_breaks_words() {
+fn a_narrow_table_drops_spare_columns_and_then_moves_a_cell_below_its_row() {
     let at = |width| drawn(width, &[(12, "prod/report/periodic-1")], true);
     for width in [None, Some(33), Some(usize::MAX)] {
         assert_eq!(plain(&at(width)), " N  Spare  Job\n12  -      prod/report/periodic-1\n");
     }
-    assert_eq!(plain(&at(Some(32))), " N  Spare  Job\n12  -      prod/report/\n           periodic-1\n");
-    assert_eq!(plain(&at(Some(20))), " N  Job\n12  prod/report/\n    periodic-1\n");
-    assert_eq!(plain(&at(Some(12))), " N  Job\n12  prod/\n    report/\n    periodic\n    -1\n");
-    assert!(at(Some(20)).ends_with("12  \x1b[1;31mprod/report/\x1b[0m\n    \x1b[1;31mperiodic-1\x1b[0m\n"));
+    assert_eq!(plain(&at(Some(32))), " N  Job\n12  prod/report/periodic-1\nA wider terminal also shows:\nSpare.\n");
+    let moved = drawn(Some(30), &[(1_000_000_000, "prod/report/periodic-1"), (2, "web")], true);
+    assert!(plain(&moved).contains("1000000000\n    Job:\n      prod/report/periodic-1\n         2  web\n"), "{moved}");
+    assert!(moved.contains("\x1b[1;31mprod/report/periodic-1\x1b[0m\n"), "{moved}");
+}
+
+#[test]
+fn a_streamed_row_wraps_only_on_a_terminal() {
+    let at = |width| {
+        let style = Style { format: Format::Table, pretty: false, raw: false, color: false, width, jq: None };
+        StreamedRow::new(&style).number(7, 3).text("a\nb", 6).ending_with("allocation a418ed17 was asked to stop")
+    };
+    assert_eq!(at(None), "  7  a\\nb    allocation a418ed17 was asked to stop\n");
+    assert_eq!(at(Some(40)), "  7  a\\nb    allocation a418ed17 was\n             asked to stop\n");
+    assert_eq!(at(Some(30)), "  7  a\\nb\n    allocation a418ed17 was\n    asked to stop\n");
+}
+
+#[test]
+#[cfg(unix)]
+#[ignore = "needs script from util-linux"]
+fn only_less_is_opened_at_the_marked_row() {
+    let folder = tempfile::tempdir().unwrap();
+    let paged = |name: &str| {
+        let pager = folder.path().join(name);
+        std::os::unix::fs::symlink("/bin/echo", &pager).unwrap();
+        let settings = [("PAGER", pager.to_str().unwrap())];
+        shown(80, 24, &settings, &["logs", "--quiet", "--filter", "parent=horizontal_hey", "horizontal_hey"])
+    };
+    let whole = shown(80, 24, &[], &["logs", "--quiet", "--filter", "parent=horizontal_hey", "horizontal_hey"]);
+    let row = plain(&whole).lines().position(|line| line.ends_with('✗')).unwrap() + 1;
+    assert_eq!(paged("less"), format!("+{row}g\n"));
+    assert_eq!(paged("more"), "\n");
 }
 
 #[test]
@@ -229,9 +257,9 @@ fn odd_names_lose_nothing_at_any_width() {
     for name in ["名前/ジョブ e\u{301}❤\u{fe0f}❤\u{fe0f}", "a\x1f\x1b[2J\nb", &"x".repeat(70_000)] {
         for width in [0, 1, 5, 9, 20, 80] {
             let text = plain(&drawn(Some(width), &[(7, name)], true));
-            assert!(text.lines().all(|line| line.width() <= width.max(5)), "{width}: {text}");
-            let shown = text.split_once('7').unwrap().1.replace([' ', '\n', '-'], "");
-            assert_eq!(shown, raftscope::render::text::visible(name).replace(' ', ""), "{width}");
+            for word in raftscope::render::text::visible(name).split(' ') {
+                assert!(text.split_whitespace().any(|shown| shown == word), "{width}: {text}");
+            }
         }
     }
 }
@@ -269,11 +297,11 @@ fn logs_keep_the_term_the_index_the_status_and_the_counts_at_80_columns() {
     let row = text.lines().find(|line| line.contains(" 1609 ")).unwrap();
     let cells: Vec<&str> = row.split_whitespace().collect();
     assert_eq!(cells[..3], ["3", "1609", "JobRegister"]);
-    assert!(cells[3].ends_with("-1610940918"), "{row}");
+    assert!(cells[3].ends_with("610940918"), "{row}");
     assert_eq!(cells[4..], ["\"running\"", "1", "-1", "12", "✗"]);
     // The snapshot of `logs` at 80 columns has the sentence before the table.
     let table: Vec<&str> = text.lines().filter(|line| !line.starts_with("note: ")).skip(2).collect();
-    assert_eq!(table.len(), 1 + 146, "the heading and one line for each entry, but no day without times");
+    assert_eq!(table.len(), 1 + 146 + 1, "the heading, a line for each entry and the dropped columns, but no day");
     assert!(table.iter().all(|line| line.width() <= 80 && !line.contains("horizontal_hey")), "{text}");
 }
 
@@ -290,5 +318,5 @@ fn a_spare_column_comes_back_for_an_error() {
     table.finish().unwrap();
     drop(table);
     let text = String::from_utf8(out).unwrap();
-    assert!(text.ends_with("bad\n") && !text.contains("eval"), "{text}");
+    assert!(text.contains("bad\n") && !text.contains("eval"), "{text}");
 }

@@ -251,7 +251,7 @@ fn the_open_errors_of_schema_14_keep_their_ids_and_starts_when_the_log_goes_on()
     run_to(0, &["audit", "--db", &db, &fixture("ledgers/recorder-58ecb226/raft.tar.xz")]);
     assert_eq!(query(&db, "SELECT max(idx) FROM entry"), "198\n");
     let info = run_to(0, &["info", &db]).stdout;
-    assert!(Regex::new("Gaps +none").unwrap().is_match(&info), "{info}");
+    assert!(info.contains("Gaps: none"), "{info}");
     assert_errors(&run_to(1, &["doctor", "--all", "-r", "--jq", fields, &db]).stdout);
 }
 
@@ -344,7 +344,7 @@ fn a_negative_count_of_schema_14_keeps_its_cause_when_the_log_has_lost_it() {
     assert_answers(&["pay"]);
 
     let info = run_to(0, &["info", &db]).stdout;
-    assert!(Regex::new("(?s)1 to 290.*Gaps +none").unwrap().is_match(&info), "{info}");
+    assert!(Regex::new("(?s)1 to 290.*Gaps: none").unwrap().is_match(&info), "{info}");
     let timeline = run_to(0, &["timeline", "work", &db]).stdout;
     for (index, dead) in [(86, 3), (284, 5)] {
         let row = Regex::new(&format!(r"\b{index} .* work +running +0 +0 +{dead}\b")).unwrap();

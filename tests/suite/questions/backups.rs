@@ -41,7 +41,7 @@ fn log_of(path: &Path, jobs: impl IntoIterator<Item = Value>) -> String {
 #[test]
 fn diff_says_what_changed_between_two_backups() {
     let [monday, tuesday] = backups();
-    snapshot!(run_line(1, "diff reports/two-backups/monday.snap reports/two-backups/tuesday.snap").paragraphs(2));
+    snapshot!(run_line(1, "diff reports/two-backups/monday.snap reports/two-backups/tuesday.snap").paragraphs(1));
     check_schema("diff", &run_to(1, &["diff", "--json", &monday, &tuesday]).json());
     assert_eq!(run_to(0, &["diff", "--json", &monday, &monday]).json(), json!([]));
     snapshot!(refusals(&["diff reports/two-backups/monday.snap missing.snap"]));

@@ -30,7 +30,7 @@ fn the_window_of_a_compacted_log_begins_at_the_snapshot_that_leads_to_its_end() 
     let states = json!([{"first": 227, "last": 227}, {"first": 292, "last": 303}]);
     assert_eq!(document["window"], json!({"base": {"kind": "snapshot", "index": 292}, "states": states}));
     let table = run_to(0, &["info", &path]).stdout;
-    for line in ["Base       the snapshot at index 292\n", "States     after index 227, 292 to 303\n"] {
+    for line in ["Base: the snapshot at index 292\n", "States: after index 227, 292 to 303\n"] {
         assert!(table.contains(line), "{table}");
     }
     // What it says can be had can be had, and nothing else.

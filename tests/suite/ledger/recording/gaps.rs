@@ -58,7 +58,15 @@ fn only_answers_that_touch_a_gap_exit_with_3() {
 fn older_copies_fill_a_gap() {
     let ledger = TestLedger::of(&["run-1", "run-4"]);
     let mut shown = vec![ledger.add(&[&copy("run-2-missed")]).stderr, ledger.add(&[&copy("run-3")]).stderr];
-    shown.push(ledger.answer(0, &["info"]).stdout.lines().find(|line| line.starts_with("Gaps")).unwrap().to_owned());
+    shown.push(
+        ledger
+            .answer(0, &["info"])
+            .stdout
+            .lines()
+            .find(|line| line.trim_start().starts_with("Gaps:"))
+            .unwrap()
+            .to_owned(),
+    );
     let before = fs::read(&ledger.path).unwrap();
     shown.push(ledger.add(&[&copy("run-3")]).stderr);
     assert!(fs::read(&ledger.path).unwrap() == before);
