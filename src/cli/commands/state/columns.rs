@@ -4,8 +4,9 @@ use raftscope::cluster::words::times;
 use raftscope::error::Error;
 use raftscope::fsm::table::TableName;
 use raftscope::query::questions::diff::TableRows;
+use raftscope::render::card::Card;
 use raftscope::render::csv::CsvRows;
-use raftscope::render::table::{Heading, Table};
+use raftscope::render::table::{Clip, Heading, Table};
 use raftscope::render::{Cell, Tone};
 use raftscope::replay::Replay;
 use raftscope::replay::clock::EntryTime;
@@ -14,8 +15,18 @@ use serde_json::Value;
 
 use crate::cli::output::format::Output;
 
-/// The columns that a narrow terminal does not show.
-const SPARE: [&str; 7] = ["CreateIndex", "DesiredStatus", "NodeID", "TriggeredBy", "StatusDescription", "Stop", "Type"];
+/// The columns that a narrow terminal can leave out.
+const SPARE: &[&str] = &[
+    "CreateIndex",
+    "DesiredStatus",
+    "NodeID",
+    "ParentID",
+    "StatusDescription",
+    "Stop",
+    "TaskGroup",
+    "TriggeredBy",
+    "Type",
+];
 
 /// People look for these tables first. The summaries lead, because they name each job beside its counts.
 const FIRST_TABLES: [TableName; 6] = [
@@ -37,7 +48,7 @@ pub fn print_moment(output: &Output, replay: &Replay) -> Result<(), Error> {
     let time = EntryTime::at(&*replay.evidence.log, index)?;
     let time = time.map(|at| format!("at {}, ", times::of_entry(at))).unwrap_or_default();
     let scope = if replay.evidence.log.facts().excerpt.is_some() { " of the excerpt" } else { "" };
-    output.text(&format!("The state {time}after entry {index}{scope}\n\n"))
+    output.cards(&[Card::new(format!("The state {time}after entry {index}{scope}"))])
 }
 
 /// Prints rows as CSV. A row leaves out the fields that do not apply, so the columns are collected from all rows.
@@ -61,10 +72,9 @@ pub fn print_tables(
     printer: &mut TablePrinter<'_>,
 ) -> Result<(), Error> {
     let with_rows = tables.iter().zip(sizes).filter(|((_, rows), _)| !rows.is_empty());
-    for (position, ((table, rows), size)) in with_rows.enumerate() {
-        let break_before = if position > 0 { "\n" } else { "" };
+    for ((table, rows), size) in with_rows {
         let whole = if *size > rows.len() { format!(" of {size}") } else { String::new() };
-        output.ready_text(&format!("{break_before}{} ({}{whole})\n\n", table.name(), rows.len()))?;
+        output.caption(Card::new(format!("{} ({}{whole})", table.name(), rows.len())))?;
         // The name of a column of numbers begins with `#`.
         let heading = |column: &'static str| {
             let text = column.trim_start_matches('#');
@@ -73,7 +83,8 @@ pub fn print_tables(
         let headings: Vec<Heading> = table.columns().split(' ').map(heading).collect();
         let names: Vec<&str> = headings.iter().map(|heading| heading.text).collect();
         let mut last = LastRow::new(names.len());
-        let mut out = Table::new(&output.style, headings, output.stdout());
+        let clips = names.iter().map(|name| (*name == "JobID").then_some(Clip::Middle));
+        let mut out = Table::new(&output.style, headings, output.stdout()).with_clips(clips);
         printer.cells(*table, rows, &names, |values| out.borrowed_row(last.update(values)))?;
         out.finish()?;
     }
