@@ -4,7 +4,7 @@ use rusqlite::{Connection, Result};
 
 use super::sql::CachedQueries;
 
-pub(super) const SQL: &str = include_str!("schema.sql");
+pub(super) const SQL: &str = include_str!("store/schema.sql");
 
 /// The parts are in the order of `schema.sql`.
 pub(super) struct Schema {
