@@ -1,7 +1,8 @@
-//! Keeps a fault new until a run has reported it.
+//! Keeps a fault new to `--fail-on new` until a run has reported it. An *alarm* is a fault, or another finding that can
+//! fail an audit.
 //!
 //! A run saves its results before it prints them, so that a failed write loses no entries. The same transaction lists
-//! the new faults under the key `unreported` of `meta`. The run removes them from that list once its reader has them.
+//! the new alarms as unreported. The run removes them from that list once it has printed them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -10,9 +11,9 @@ use std::sync::Arc;
 use rusqlite::{Connection, Result as Sqlite};
 use serde::{Deserialize, Serialize};
 
-use super::job_ids::JobIds;
-use super::sql::{CachedQueries, index, json_in};
-use super::{LedgerError, LedgerProblem, file};
+use super::store::finding::{FAULT_KIND, OpenSubject};
+use super::store::job_ids::JobIds;
+use super::{LedgerError, LedgerProblem, file, store};
 use crate::audit::Audited;
 use crate::audit::fault::{Fault, job_of};
 use crate::audit::finding::{Finding, FindingKind};
@@ -27,12 +28,10 @@ struct AlarmSubject {
     job: Option<Arc<str>>,
 }
 
-const FAULT: &str = "fault";
-
 impl From<&Finding> for AlarmSubject {
     fn from(finding: &Finding) -> Self {
         AlarmSubject {
-            kind: if job_of(finding).is_some() { FAULT } else { finding.kind.name() }.to_owned(),
+            kind: if job_of(finding).is_some() { FAULT_KIND } else { finding.kind.name() }.to_owned(),
             namespace: finding.namespace.clone(),
             job: finding.parent.clone().or_else(|| finding.job.clone()),
         }
@@ -46,101 +45,76 @@ struct UnreportedAlarm {
     since: Index,
 }
 
-/// The latest start of each subject that has not ended in the ledger.
+/// Has the latest start of each subject that has not ended in the ledger.
 pub(super) struct OpenAlarms(BTreeMap<AlarmSubject, Index>);
 
 impl OpenAlarms {
     pub fn read(conn: &Connection, jobs: &JobIds) -> Sqlite<Self> {
-        Self::with_findings(conn, jobs, "lasts = 1")
+        Ok(store::finding::lasting_subjects(conn, jobs)?.into())
     }
 
-    /// Also reads the findings about single entries, which never end, and so grow in number with the ledger's age.
-    fn read_with_single_entries(conn: &Connection) -> Sqlite<Self> {
-        Self::with_findings(conn, &JobIds::ALL, "lasts IN (0, 1) AND until_idx IS NULL")
-    }
-
-    fn with_findings(conn: &Connection, jobs: &JobIds, condition: &str) -> Sqlite<Self> {
-        let of_jobs = JobIds::condition("coalesce(parent, job)", "?2");
-        // A harmless fault has failed no run, so it is still new if it begins to do harm.
-        let sql = format!(
-            "SELECT ?1, namespace, job, idx FROM fault
-              WHERE lasts = 1 AND (namespace, job) IN (
-                        SELECT namespace, coalesce(parent, job) FROM finding
-                         WHERE lasts = 1 AND {of_jobs}
-                           AND (kind IN ('negative', 'group_drift') OR (kind = 'drift' AND severity = 'error')))
-             UNION ALL
-             SELECT kind, namespace, coalesce(parent, job), max(idx) FROM finding
-              WHERE {condition} AND {of_jobs} GROUP BY 1, 2, 3"
-        );
-        let rows = conn.rows(&sql, (FAULT, jobs), |row| {
-            Ok((AlarmSubject { kind: row.get(0)?, namespace: row.get(1)?, job: row.get(2)? }, index(row.get(3)?)))
-        })?;
-        Ok(OpenAlarms(rows.into_iter().collect()))
-    }
-
-    /// Lists as unreported what can fail an audit and has opened since these alarms were read for the same `jobs`.
+    /// Compares these alarms, which were read before a write, with the ledger's after it. It lists as unreported what has
+    /// opened since and can fail an audit. An alarm that was listed before stays so, unless it has ended.
     pub fn list_newer_as_unreported(&self, conn: &Connection, jobs: &JobIds) -> Sqlite<()> {
         use FindingKind::{RestartBelowThreshold, StatusMismatch, SummaryShape};
-        let failing_kinds = [FAULT, RestartBelowThreshold.name(), StatusMismatch.name(), SummaryShape.name()];
+        let failing_kinds = [FAULT_KIND, RestartBelowThreshold.name(), StatusMismatch.name(), SummaryShape.name()];
         let mut unreported = read_unreported(conn)?;
-        let earlier = unreported.extract_if(.., |alarm| jobs.includes(alarm.subject.job.as_deref()));
-        let earlier: BTreeSet<_> = earlier.map(|alarm| alarm.subject).collect();
+        let of_jobs = unreported.extract_if(.., |alarm| jobs.includes(alarm.subject.job.as_deref()));
+        let listed: BTreeSet<_> = of_jobs.map(|alarm| alarm.subject).collect();
         for (subject, since) in OpenAlarms::read(conn, jobs)?.0 {
-            let is_newer = self.0.get(&subject).is_none_or(|known| *known < since);
-            let is_listed = earlier.contains(&subject);
-            if failing_kinds.contains(&subject.kind.as_str()) && (is_newer || is_listed) {
+            let is_newer = self.0.get(&subject).is_none_or(|earlier_start| *earlier_start < since);
+            if failing_kinds.contains(&subject.kind.as_str()) && (is_newer || listed.contains(&subject)) {
                 unreported.push(UnreportedAlarm { subject, since });
             }
         }
         unreported.sort_by(|a, b| a.subject.cmp(&b.subject));
-        write_unreported(conn, &unreported)
+        store::meta::put_unreported(conn, &unreported)
+    }
+}
+
+impl From<Vec<OpenSubject>> for OpenAlarms {
+    fn from(rows: Vec<OpenSubject>) -> Self {
+        let alarm = |OpenSubject { kind, namespace, job, since }| (AlarmSubject { kind, namespace, job }, since);
+        OpenAlarms(rows.into_iter().map(alarm).collect())
     }
 }
 
 fn read_unreported(conn: &Connection) -> Sqlite<Vec<UnreportedAlarm>> {
-    let mut lists = conn.rows("SELECT value FROM meta WHERE key = 'unreported'", [], |row| json_in(row, "value"))?;
-    Ok(lists.pop().unwrap_or_default())
-}
-
-fn write_unreported(conn: &Connection, alarms: &[UnreportedAlarm]) -> Sqlite<()> {
-    if alarms.is_empty() {
-        return conn.run("DELETE FROM meta WHERE key = 'unreported'", []).map(drop);
-    }
-    let sql = "INSERT INTO meta VALUES ('unreported', ?1) ON CONFLICT DO UPDATE SET value = ?1 WHERE value != ?1";
-    // Texts and numbers always become JSON.
-    conn.run(sql, [serde_json::to_string(alarms).unwrap_or_default()]).map(drop)
+    store::meta::unreported(conn)
 }
 
 /// Marks what an earlier run has saved and reported. `last` is the ledger's last entry before this run.
+/// `continues_stored` says whether a fault that was found in a snapshot is one that the ledger has.
 pub(super) fn mark_known(
     conn: &Connection,
     audited: &mut Audited,
     last: Index,
     continues_stored: impl Fn(&Fault) -> bool,
 ) -> Sqlite<()> {
-    let OpenAlarms(mut known) = if audited.findings.is_empty() {
+    // The findings about single entries are many, so they are read only if the run has any that could match.
+    let OpenAlarms(mut reported) = if audited.findings.is_empty() {
         OpenAlarms::read(conn, &JobIds::of(audited.faults.iter().map(|fault| fault.parent.clone())))?
     } else {
-        OpenAlarms::read_with_single_entries(conn)?
+        store::finding::unended_subjects(conn)?.into()
     };
     for alarm in read_unreported(conn)? {
-        known.remove(&alarm.subject);
+        reported.remove(&alarm.subject);
     }
     for fault in &mut audited.faults {
         let is_old = fault.since.at.index <= last || (fault.since.at.is_state() && continues_stored(fault));
-        fault.known = is_old && fault.findings.first().is_some_and(|first| known.contains_key(&first.into()));
+        fault.known = is_old && fault.findings.first().is_some_and(|first| reported.contains_key(&first.into()));
     }
     for finding in &mut audited.findings {
         let subject = AlarmSubject { kind: finding.kind.name().to_owned(), ..(&*finding).into() };
-        finding.known = (finding.at.index <= last || finding.at.is_state()) && known.contains_key(&subject);
+        finding.known = (finding.at.index <= last || finding.at.is_state()) && reported.contains_key(&subject);
     }
     Ok(())
 }
 
-/// The findings that a run's reader has received.
+/// The findings that a run has printed, or handed to its caller.
 pub struct ReportedFindings<'f> {
     pub findings: Vec<&'f Finding>,
-    /// The last entry of the run. A fault that began later is another one than those that the run has seen.
+    /// The last entry of the run. A fault that began later is a new one, even if it has the same subject.
     pub last: Index,
 }
 
@@ -153,7 +127,7 @@ impl ReportedFindings<'_> {
     fn try_save(&self, ledger: &Path) -> Result<(), LedgerProblem> {
         let conn = file::begin_writing(ledger)?;
         self.remove_from_unreported(&conn)?;
-        Ok(conn.execute_batch("COMMIT")?)
+        Ok(store::database::commit(&conn)?)
     }
 
     pub(super) fn remove_from_unreported(&self, conn: &Connection) -> Sqlite<()> {
@@ -161,6 +135,6 @@ impl ReportedFindings<'_> {
         let reported: BTreeSet<_> = open.map(|finding| AlarmSubject::from(*finding)).collect();
         let mut unreported = read_unreported(conn)?;
         unreported.retain(|alarm| alarm.since > self.last || !reported.contains(&alarm.subject));
-        write_unreported(conn, &unreported)
+        store::meta::put_unreported(conn, &unreported)
     }
 }

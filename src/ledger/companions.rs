@@ -1,5 +1,5 @@
-//! Looks after the files that SQLite keeps beside a ledger. It reserves them, notices if somebody removes or replaces
-//! one, and moves those of a removed ledger out of a new one's way.
+//! Looks after the *companions* of a ledger, which are the files that SQLite and a recorder keep beside it. This module
+//! reserves them, notices if somebody removes or replaces one, and moves those of a removed ledger out of a new one's way.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -20,9 +20,12 @@ pub(super) fn beside(ledger: &Path, suffix: &str) -> PathBuf {
     name.into()
 }
 
+/// Keeps other code in this process from opening a ledger or its companions. Closing such a file again would drop
+/// SQLite's locks on it.
 #[derive(Debug)]
 pub(super) struct LedgerFiles {
     reservation: FileReservation,
+    /// The files that existed when a recorder began to watch them.
     watched: Vec<(PathBuf, FileIdentity)>,
 }
 
@@ -44,13 +47,13 @@ impl LedgerFiles {
     /// Fails if a watched file is gone. Nobody could read what is written to it.
     pub fn check(&self) -> Result<(), LedgerProblem> {
         for (path, watched) in &self.watched {
-            let fate = match FileIdentity::at(path) {
-                Some(found) if found == *watched => continue,
+            let change = match FileIdentity::at(path) {
+                Some(current) if current == *watched => continue,
                 Some(_) => "replaced",
                 None => "removed or renamed",
             };
             let text =
-                format!("{} was {fate} while the recorder was using it; start the recorder again", path.display());
+                format!("{} was {change} while the recorder was using it; start the recorder again", path.display());
             return Err(io::Error::other(text).into());
         }
         Ok(())
@@ -69,7 +72,7 @@ struct MovedFile {
 }
 
 impl OldCompanions {
-    /// Moves all of them, or none.
+    /// Moves all companions of a database, or none of them.
     pub fn move_aside(database: &Path) -> io::Result<Self> {
         let mut moved = OldCompanions::default();
         for from in SQLITE_SUFFIXES.map(|suffix| beside(database, suffix)) {

@@ -1,4 +1,4 @@
-//! Says which entries a ledger has replayed, which it only has, and which it lacks.
+//! Describes which entries a ledger has replayed, which it has without their states, and which it lacks.
 
 use std::fmt;
 
@@ -6,8 +6,8 @@ use jiff::Timestamp;
 use rusqlite::{Connection, Result};
 use serde::Serialize;
 
-use super::schema;
-use super::sql::{CachedQueries, index, time_at};
+use super::store::meta::MetaKey;
+use super::store::{self, NEVER};
 use crate::cluster::acts::released::ReleasedEvent;
 use crate::cluster::acts::senders::Sender;
 use crate::cluster::acts::{Act, Action, Scope, Stamp, Target};
@@ -31,7 +31,7 @@ impl LedgerGap {
         self.first_index <= last && first <= self.last_index
     }
 
-    /// Its line in a history that ends at `until`.
+    /// Returns the gap's line in a history that ends at `until`.
     pub(super) fn act(&self, until: Index) -> Act {
         let text = format!("the ledger lacks {}", LedgerGap { after: None, ..*self });
         let event = ReleasedEvent { target: Target::default(), kind: kind::GAP.into(), text, scope: Scope::Cluster };
@@ -50,15 +50,6 @@ impl fmt::Display for LedgerGap {
     }
 }
 
-/// In order.
-pub(super) fn gaps(conn: &Connection) -> Result<Vec<LedgerGap>> {
-    conn.rows("SELECT first_idx, last_idx, after_time, before_time FROM gap ORDER BY 1", [], |row| {
-        let first_index = index(row.get(0)?);
-        let last_index = index(row.get(1)?);
-        Ok(LedgerGap { first_index, last_index, after: time_at(row, 2)?, before: time_at(row, 3)? })
-    })
-}
-
 /// What a ledger has of a range of indexes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -69,7 +60,7 @@ pub enum RangeCoverage {
     Missing,
 }
 
-/// A row of the view `count_gap`: a range that was not replayed.
+/// A range that no run has replayed, so that its counts are unknown or only reconstructed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct CountGap {
     pub first_index: Index,
@@ -81,25 +72,13 @@ pub struct CountGap {
 }
 
 impl CountGap {
-    /// Returns the ranges in order. All other entries between the ledger's first and last were replayed.
-    pub(super) fn read_all(conn: &Connection) -> Result<Vec<Self>> {
-        let sql = "SELECT first_idx, last_idx, coverage = 'missing', counted_idx FROM count_gap ORDER BY 1";
-        conn.rows(sql, [], |row| {
-            Ok(CountGap {
-                first_index: index(row.get(0)?),
-                last_index: index(row.get(1)?),
-                coverage: if row.get(2)? { RangeCoverage::Missing } else { RangeCoverage::EntriesOnly },
-                counted: row.get::<_, Option<i64>>(3)?.map(index),
-            })
-        })
-    }
-
     /// Returns the gaps that have one of the entries from `first` to `last`. The `gaps` must be in order.
     pub(super) fn touching(gaps: &[Self], first: Index, last: Index) -> &[Self] {
         let later = &gaps[gaps.partition_point(|gap| gap.last_index < first)..];
         &later[..later.partition_point(|gap| gap.first_index <= last)]
     }
 
+    /// Returns the range, without any times.
     pub fn entries(&self) -> LedgerGap {
         LedgerGap { first_index: self.first_index, last_index: self.last_index, ..LedgerGap::default() }
     }
@@ -123,7 +102,7 @@ pub struct LedgerInfo {
     pub entries: i64,
     /// The entries that no copy had a state for. Their acts have less detail.
     pub entries_without_state: i64,
-    /// There is no gap.
+    /// True if the ledger has no gap.
     pub complete: bool,
     pub gaps: Vec<LedgerGap>,
     /// The last entry that `--retention` removed.
@@ -137,33 +116,27 @@ pub struct LedgerInfo {
 
 impl LedgerInfo {
     pub(super) fn read(conn: &Connection, path: String) -> Result<Self> {
-        let number = |sql: &str| conn.value::<i64>(sql, []);
-        let count = |rows: &str| number(&format!("SELECT count(*) FROM {rows}")).map(Option::unwrap_or_default);
-        let time = |order: &str| {
-            let sql = format!("SELECT appended_at FROM entry WHERE appended_at NOT NULL ORDER BY idx {order} LIMIT 1");
-            conn.value::<String>(&sql, []).map(|text| text?.parse().ok())
-        };
-        let gaps = gaps(conn)?;
+        let gaps = store::states::gaps(conn)?;
         Ok(LedgerInfo {
             path,
             store: "ledger",
-            size: number("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")?.unwrap_or_default(),
-            ledger_schema: schema::version(conn)?,
-            cluster_id: conn.meta("cluster_id")?,
-            rules: conn.meta("rules")?,
-            first_index: number("SELECT min(idx) FROM entry")?.map(index),
-            last_index: number("SELECT max(idx) FROM entry")?.map(index),
-            first_time: time("ASC")?,
-            last_time: time("DESC")?,
-            entries: count("entry")?,
-            entries_without_state: count("entry WHERE outcome = 'unknown'")?,
+            size: store::database::size_in_bytes(conn)?,
+            ledger_schema: store::schema::version(conn)?,
+            cluster_id: store::meta::get(conn, MetaKey::ClusterId)?,
+            rules: store::meta::get(conn, MetaKey::Rules)?,
+            first_index: store::entry::first_index(conn)?,
+            last_index: store::entry::last_index(conn)?,
+            first_time: store::times::first_appended_from(conn, Index(0))?.map(|entry| entry.time),
+            last_time: store::times::last_appended(conn)?.map(|entry| entry.time),
+            entries: store::entry::count(conn)?,
+            entries_without_state: store::states::count_unreplayed(conn, Index(0), NEVER)?,
             complete: gaps.is_empty(),
             gaps,
-            expired_through: number("SELECT value FROM meta WHERE key = 'expired_through'")?.map(index),
-            events: count("event")?,
-            specs: count("spec")?,
-            problems: count("problem")?,
-            count_gaps: CountGap::read_all(conn)?,
+            expired_through: store::meta::expired_through(conn)?,
+            events: store::event::count(conn)?,
+            specs: store::spec::count(conn)?,
+            problems: store::problem::count(conn)?,
+            count_gaps: store::states::count_gaps(conn)?,
         })
     }
 }

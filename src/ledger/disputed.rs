@@ -1,23 +1,9 @@
-//! Remembers the entries on which two copies of the log disagreed.
+//! Words the note about *disputed* entries, on whose effect two copies of the log disagreed.
 
-use rusqlite::{Connection, Result};
-
-use super::sql::{CachedQueries, index, indexes};
 use crate::types::Index;
 
 /// A sentence names at most this many entries.
 const MOST_NAMED: usize = 5;
-
-/// Each entry has its own key, so that retention and rebuilds can remove it together with the entry.
-pub(super) fn add(conn: &Connection, entry: Index) -> Result<()> {
-    conn.run("INSERT OR IGNORE INTO meta VALUES ('disputed_' || ?1, ?1)", indexes([entry])).map(drop)
-}
-
-/// Returns the disputed entries up to `last`, in order.
-pub(super) fn read(conn: &Connection, last: Index) -> Result<Vec<Index>> {
-    let sql = "SELECT value FROM meta WHERE key GLOB 'disputed_*' AND value <= ? ORDER BY value";
-    conn.rows(sql, indexes([last]), |row| row.get(0).map(index))
-}
 
 /// Returns `None` if no entry is disputed.
 pub(super) fn clause(entries: &[Index]) -> Option<String> {

@@ -1,3 +1,5 @@
+//! The errors of a ledger. Those of SQLite are turned into messages that say what to do.
+
 use std::env;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -49,12 +51,13 @@ fn version_advice(version: i64) -> &'static str {
     }
 }
 
+/// SQLite gives these codes if a file cannot grow, unless it knows that the disk is full.
 const WRITE_FAILURES: [i32; 2] = [ffi::SQLITE_IOERR_WRITE, ffi::SQLITE_IOERR_SHMSIZE];
 
-/// A folder without room for so many bytes counts as full. SQLite has already deleted the file that did not fit.
+/// A folder without room for this many bytes counts as full. SQLite has already deleted the file that did not fit.
 const PROBE_BYTES: usize = 8 << 20;
 
-/// Where SQLite keeps sorted rows and the journals of statements.
+/// Returns the folder in which SQLite keeps sorted rows and the journals of statements.
 fn temporary_folder() -> PathBuf {
     let named = ["SQLITE_TMPDIR", "TMPDIR"].into_iter().filter_map(env::var_os).map(PathBuf::from);
     named.chain(["/var/tmp".into()]).find(|folder| folder.is_dir()).unwrap_or_else(env::temp_dir)
@@ -65,15 +68,15 @@ fn is_full(folder: &Path) -> bool {
     written.is_err_and(|error| matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded))
 }
 
-/// SQLite does not say which of its files could not grow.
+/// SQLite does not say which of its files could not grow, so this tries the temporary folder.
 fn cannot_grow(reason: &str) -> LedgerProblem {
     let folder = temporary_folder();
-    let place = if is_full(&folder) {
+    let advice = if is_full(&folder) {
         format!("the temporary folder {} has no space left (set TMPDIR to move it)", folder.display())
     } else {
         format!("check the ledger's folder and the temporary folder {}", folder.display())
     };
-    let text = format!("{reason}: {place}; everything saved earlier is intact, so free some space and run again");
+    let text = format!("{reason}: {advice}; everything saved earlier is intact, so free some space and run again");
     io::Error::new(io::ErrorKind::StorageFull, text).into()
 }
 

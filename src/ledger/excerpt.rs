@@ -1,4 +1,4 @@
-//! Keeps an excerpt and its assumptions in a ledger of its own.
+//! Keeps an *excerpt*, which is a log with missing entries that was read with `--ignore-gaps`, in a ledger of its own.
 //!
 //! The counts of an excerpt are true only if its missing entries changed nothing. Any other evidence could have those
 //! entries, and its rows would then continue from counts that never were.
@@ -7,15 +7,13 @@ use std::io;
 
 use rusqlite::Connection;
 
-use super::LedgerProblem;
-use super::sql::CachedQueries;
+use super::store::meta::MetaKey;
+use super::{LedgerProblem, store};
 use crate::evidence::excerpt::Excerpt;
-
-const META_KEY: &str = "excerpt";
 
 /// Returns `None` unless the ledger was recorded from an excerpt.
 pub(super) fn read(conn: &Connection) -> Result<Option<Excerpt>, LedgerProblem> {
-    let Some(json) = conn.meta(META_KEY)? else { return Ok(None) };
+    let Some(json) = store::meta::get(conn, MetaKey::Excerpt)? else { return Ok(None) };
     serde_json::from_str(&json).map_err(|_| super::error::damaged("its excerpt cannot be read"))
 }
 
@@ -24,9 +22,9 @@ pub(super) fn admit(conn: &Connection, excerpt: Option<&Excerpt>) -> Result<(), 
     let refusal = match (read(conn)?, excerpt) {
         (None, None) => return Ok(()),
         (Some(kept), Some(excerpt)) if kept.checksum == excerpt.checksum => return Ok(()),
-        (None, Some(excerpt)) if conn.last_idx()?.is_none() => {
+        (None, Some(excerpt)) if store::states::last_index(conn)?.is_none() => {
             let json = serde_json::to_string(excerpt).map_err(io::Error::other)?;
-            return Ok(conn.put_meta(META_KEY, &json)?);
+            return Ok(store::meta::put(conn, MetaKey::Excerpt, &json)?);
         }
         (None, Some(_)) => "this ledger has other evidence, so it cannot take an excerpt with --ignore-gaps",
         (Some(_), Some(_)) => "this ledger has another excerpt, and two excerpts cannot be merged",

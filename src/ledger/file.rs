@@ -11,10 +11,11 @@ use tempfile::NamedTempFile;
 use super::companions::{LedgerFiles, OldCompanions};
 use super::error::damaged;
 use super::output::OutputFile;
-use super::{APPLICATION_ID, CACHED_STATEMENTS, LedgerProblem, create, export, older, schema};
+use super::store::database::CACHED_STATEMENTS;
+use super::{LedgerProblem, export, older, store};
 use crate::evidence::reserved::is_reserved;
 
-/// How long readers wait for the commit of a single run, and that commit for readers.
+/// Readers wait this long for the commit of a single run, and that commit waits this long for readers.
 pub(super) const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A writer waits this long for another writer, and a starting recorder for readers. New readers wait during that time.
@@ -32,6 +33,7 @@ pub(super) struct NewLedger {
 }
 
 impl NewLedger {
+    /// Returns a connection to an empty ledger, inside its first transaction.
     pub(super) fn create(path: &Path, page_bytes: i64) -> Result<(Connection, Self), LedgerProblem> {
         let output = OutputFile::create(path, |_| false)?;
         let content = NamedTempFile::new_in(&output.folder)?;
@@ -39,10 +41,11 @@ impl NewLedger {
         // Windows keeps the name for as long as the file is open.
         #[cfg(unix)]
         std::fs::remove_file(content.path())?;
-        create(&conn, page_bytes)?;
+        store::database::create(&conn, page_bytes)?;
         Ok((conn, NewLedger { content, output }))
     }
 
+    /// Gives the committed ledger its name. Returns the files of an earlier database that it has moved aside.
     pub(super) fn finish(mut self) -> Result<OldCompanions, LedgerProblem> {
         self.output.file = self.content.as_file().try_clone()?;
         self.output.finish_database().map_err(|error| match error.kind() {
@@ -54,7 +57,7 @@ impl NewLedger {
 
 /// Returns false if there is no such file or it is empty, and fails if it cannot be a ledger.
 pub(super) fn exists(path: &Path) -> Result<bool, LedgerProblem> {
-    if !path.exists() || path.metadata().is_ok_and(|found| found.is_file() && found.len() == 0) {
+    if !path.exists() || path.metadata().is_ok_and(|file| file.is_file() && file.len() == 0) {
         return Ok(false);
     }
     if path.is_dir() {
@@ -77,18 +80,20 @@ pub(super) fn open(path: &Path) -> Result<Connection, LedgerProblem> {
     Ok(conn)
 }
 
+/// Opens a ledger and begins a transaction, without checking the file for damage.
 pub(super) fn begin_writing(path: &Path) -> Result<Connection, LedgerProblem> {
     let conn = connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
     conn.busy_timeout(SHORT_WAIT)?;
-    conn.execute_batch("PRAGMA synchronous = NORMAL; PRAGMA cache_size = -32000; BEGIN IMMEDIATE")?;
+    store::database::begin_writing(&conn)?;
     conn.busy_timeout(PATIENCE)?;
-    check(&conn)?;
+    check_readable(&conn)?;
     Ok(conn)
 }
 
-/// Returns true if a reader's open transaction would keep a commit waiting. Opening the ledger reports any error.
+/// Returns true if a reader's open transaction would keep a commit waiting. It returns false after any other error,
+/// which the caller meets again when it opens the ledger.
 ///
-/// A few of the attempts hold back new readers for a moment, because overlapping queries would never leave an opening.
+/// Every 50th `attempt` holds back new readers for a moment, because overlapping queries would never leave an opening.
 pub(crate) fn has_blocking_reader(path: &Path, attempt: usize) -> bool {
     if !exists(path).unwrap_or(false) {
         return false;
@@ -96,26 +101,29 @@ pub(crate) fn has_blocking_reader(path: &Path, attempt: usize) -> bool {
     let _files = LedgerFiles::reserve(path);
     let Ok(conn) = begin_writing(path) else { return false };
     let wait = if attempt.is_multiple_of(50) { SHORT_WAIT } else { Duration::ZERO };
-    let locked = conn.busy_timeout(wait).and_then(|()| conn.execute_batch("ROLLBACK; BEGIN EXCLUSIVE"));
+    let locked = conn.busy_timeout(wait).and_then(|()| store::database::exclude_readers(&conn));
     locked.is_err_and(|error| error.sqlite_error_code() == Some(ErrorCode::DatabaseBusy))
 }
 
-/// Opens a ledger to read it. `None` if the file is not of SQLite.
+/// Opens a ledger to read it. Returns `None` if the path is not a SQLite file.
 pub(super) fn open_to_read(path: &Path) -> Result<Option<Connection>, LedgerProblem> {
     // A look into a pipe would consume its first bytes.
     if !path.is_file() || !is_sqlite(path)? {
         return Ok(None);
     }
     let mut conn = connect(path, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
-    match schema::version(&conn).err().as_ref().and_then(rusqlite::Error::sqlite_error) {
+    // The first query shows whether SQLite can read the file in this way.
+    match store::schema::version(&conn).err().as_ref().and_then(rusqlite::Error::sqlite_error) {
         // A killed run left its journal, and only a connection that may write can restore the file from it.
         Some(error) if error.extended_code == ffi::SQLITE_READONLY_ROLLBACK => {
-            schema::version(&connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?)?;
+            store::schema::version(&connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?)?;
         }
-        Some(error) if matches!(error.code, ErrorCode::ReadOnly | ErrorCode::CannotOpen) => conn = connect_alone(path)?,
+        Some(error) if matches!(error.code, ErrorCode::ReadOnly | ErrorCode::CannotOpen) => {
+            conn = connect_immutable(path)?
+        }
         _ => {}
     }
-    check(&conn)?;
+    check_readable(&conn)?;
     if is_small(&conn)? {
         check_integrity(&conn)?;
     }
@@ -124,12 +132,12 @@ pub(super) fn open_to_read(path: &Path) -> Result<Option<Connection>, LedgerProb
 
 /// Reads a copy of a recorder's ledger where SQLite cannot create the files that it keeps beside one. No recorder is
 /// using it, or those files would exist.
-fn connect_alone(path: &Path) -> Result<Connection, LedgerProblem> {
+fn connect_immutable(path: &Path) -> Result<Connection, LedgerProblem> {
     let path = path.canonicalize()?.into_os_string();
     for ending in ["-wal", "-journal"] {
         let mut beside = path.clone();
         beside.push(ending);
-        if Path::new(&beside).metadata().is_ok_and(|found| found.len() > 0) {
+        if Path::new(&beside).metadata().is_ok_and(|file| file.len() > 0) {
             let text = format!("a part of the ledger is in its {ending} file; copy both to a folder that is writable");
             return Err(io::Error::new(io::ErrorKind::PermissionDenied, text).into());
         }
@@ -145,14 +153,11 @@ pub(super) fn check_large(conn: &Connection) -> Result<(), LedgerProblem> {
 }
 
 fn is_small(conn: &Connection) -> rusqlite::Result<bool> {
-    let pragma = |pragma| conn.pragma_query_value(None, pragma, |row| row.get::<_, i64>(0));
-    Ok(pragma("page_count")? * pragma("page_size")? <= ALWAYS_CHECKED_BYTES)
+    Ok(store::database::size_in_bytes(conn)? <= ALWAYS_CHECKED_BYTES)
 }
 
-/// A query that uses a damaged index returns too few rows and no error. `quick_check` does not find that either.
 fn check_integrity(conn: &Connection) -> Result<(), LedgerProblem> {
-    let result: String = conn.query_row("PRAGMA main.integrity_check(1)", [], |row| row.get(0))?;
-    if result == "ok" { Ok(()) } else { Err(damaged(result.lines().last().unwrap_or_default())) }
+    store::database::find_damage(conn)?.map_or(Ok(()), |detail| Err(damaged(&detail)))
 }
 
 /// SQLite itself takes a short file of any kind for an empty database and would write over it.
@@ -167,18 +172,18 @@ fn is_sqlite(path: &Path) -> io::Result<bool> {
     Ok(head == MAGIC)
 }
 
-fn connect(path: &Path, how: OpenFlags) -> rusqlite::Result<Connection> {
-    let conn = Connection::open_with_flags(path, how | OpenFlags::SQLITE_OPEN_NO_MUTEX)?;
+fn connect(path: &Path, flags: OpenFlags) -> rusqlite::Result<Connection> {
+    let conn = Connection::open_with_flags(path, flags | OpenFlags::SQLITE_OPEN_NO_MUTEX)?;
     conn.busy_timeout(PATIENCE)?;
     conn.set_prepared_statement_cache_capacity(CACHED_STATEMENTS);
     Ok(conn)
 }
 
-fn check(conn: &Connection) -> Result<(), LedgerProblem> {
-    let pragma = |pragma| conn.pragma_query_value(None, pragma, |row| row.get::<_, i64>(0));
-    match (pragma("application_id")?, pragma("user_version")?) {
-        (APPLICATION_ID, version) if older::READABLE.contains(&version) => Ok(()),
-        (APPLICATION_ID, version) => Err(LedgerProblem::OtherVersion(version)),
-        _ => Err(LedgerProblem::NotALedger("another program's database")),
+/// Fails unless the database is a ledger with a schema that this release can read.
+fn check_readable(conn: &Connection) -> Result<(), LedgerProblem> {
+    if !store::database::is_ledger(conn)? {
+        return Err(LedgerProblem::NotALedger("another program's database"));
     }
+    let version = store::schema::version(conn)?;
+    if older::READABLE.contains(&version) { Ok(()) } else { Err(LedgerProblem::OtherVersion(version)) }
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use rusqlite::Connection;
 
-use super::LedgerProblem;
 use super::companions::{LOCK_SUFFIX, beside};
+use super::{LedgerProblem, store};
 
 /// SQLite's lock on the empty file `LEDGER-lock`. The system releases it if the process is killed.
 #[derive(Debug)]
@@ -19,16 +19,18 @@ pub(super) struct RecorderLock {
 impl RecorderLock {
     pub(super) fn take(ledger: &Path) -> Result<Self, LedgerProblem> {
         let path = beside(ledger, LOCK_SUFFIX);
-        path.parent().map(fs::create_dir_all).transpose()?;
+        if let Some(folder) = path.parent() {
+            fs::create_dir_all(folder)?;
+        }
         let holder = Connection::open(&path)?;
         holder.busy_timeout(Duration::from_secs(1))?;
-        holder.execute_batch("PRAGMA journal_mode = OFF; BEGIN EXCLUSIVE")?;
+        store::database::lock_empty_file(&holder)?;
         Ok(RecorderLock { path, _holder: holder })
     }
 
     /// Takes over the lock that a killed recorder left. Fails while a recorder runs.
     pub(super) fn take_existing(ledger: &Path) -> Result<Option<Self>, LedgerProblem> {
-        is_lock(&beside(ledger, LOCK_SUFFIX)).then(|| Self::take(ledger)).transpose()
+        if is_lock(&beside(ledger, LOCK_SUFFIX)) { Self::take(ledger).map(Some) } else { Ok(None) }
     }
 }
 
@@ -41,6 +43,7 @@ impl Drop for RecorderLock {
     }
 }
 
+/// A file of that name that is not empty belongs to somebody else.
 fn is_lock(path: &Path) -> bool {
-    path.metadata().is_ok_and(|found| found.is_file() && found.len() == 0)
+    path.metadata().is_ok_and(|file| file.is_file() && file.len() == 0)
 }

@@ -1,10 +1,9 @@
-//! The ledger: a SQLite file with what every entry of a log was, what it changed, and what the audit found.
+//! The ledger is a SQLite file with what every entry of a log was, what it changed, and what the audit found.
 //!
-//! `schema.sql` declares the tables, [`LedgerWriter`] fills them during a replay, and views answer questions. The
-//! file grows from run to run, while the server itself keeps only its last entries. The ledger can tell its own cluster's
-//! log from another one's; it must not know what a command prints.
+//! The file grows with each *run*, which is one replay of one *copy* of the log, while the server itself keeps only its
+//! last entries. `writer/` merges a run into the ledger, `reader/` answers questions from it, and `store/` has all SQL.
+//! This file opens a ledger for writing, and ends its transactions.
 
-mod act_row;
 mod alarms;
 mod companions;
 mod coverage;
@@ -15,7 +14,6 @@ mod export;
 mod file;
 mod findings;
 mod handover;
-mod job_ids;
 mod lock;
 mod older;
 mod output;
@@ -30,10 +28,7 @@ mod reader;
 #[doc(hidden)]
 pub mod record;
 mod retention;
-mod revisions;
-mod schema;
-mod sql;
-mod stored_json;
+mod store;
 mod summary;
 mod triggers;
 mod unrecorded;
@@ -44,7 +39,6 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rusqlite::Connection;
-use rusqlite::config::DbConfig;
 
 use companions::{LedgerFiles, OldCompanions};
 use file::NewLedger;
@@ -75,21 +69,16 @@ pub use writer::LedgerWriter;
 /// The version of the schema, kept in `PRAGMA user_version`.
 pub const SCHEMA_VERSION: i64 = 16;
 
-/// Marks a SQLite file as a ledger of raftscope (`PRAGMA application_id`): "rfsc".
-const APPLICATION_ID: i64 = 0x7266_7363;
-
 /// Large pages are faster for a run that writes everything at once.
 const PAGE_BYTES: i64 = 16384;
 
 /// A recorder's flush adds a few rows to each of many tables and indexes, and writes a whole page for each of them.
 const RECORDER_PAGE_BYTES: i64 = 4096;
 
-/// More than a writer uses.
-const CACHED_STATEMENTS: usize = 192;
-
 /// When a commit reaches the file.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Durability {
+    /// The commit is written to the file at once.
     Flushed,
     /// Readers see the commit after the next flush, and a process that is killed before then loses it.
     Deferred,
@@ -101,12 +90,14 @@ pub struct Ledger {
     conn: Connection,
     path: PathBuf,
     new: Option<NewLedger>,
-    /// The file has an older schema until the transaction is committed.
+    /// This is set for a new ledger until its first commit, which gives the file its name.
+    /// True if the file has an older schema until the transaction is committed.
     is_migrating: bool,
-    /// Another transaction follows each commit.
+    /// True for a recorder, which begins another transaction after each commit.
     is_recording: bool,
-    /// The open transaction has finished work before its savepoint, which the file lacks so far.
+    /// True if the open transaction has finished work before its savepoint, which the file lacks so far.
     has_unflushed: bool,
+    /// A recorder holds this lock, and so does a single run that has taken over the lock of a killed recorder.
     lock: Option<RecorderLock>,
     /// This is `None` for a temporary ledger.
     files: Option<LedgerFiles>,
@@ -120,7 +111,7 @@ impl Ledger {
         Self::open_as(path, false).map_err(|problem| LedgerError { file: path.display().to_string(), problem })
     }
 
-    /// The same for a writer that commits again and again. Readers never wait for it.
+    /// Opens or creates a ledger for a writer that commits again and again. Readers never wait for that writer.
     pub fn open_to_record(path: &Path) -> Result<Self, LedgerError> {
         Self::open_as(path, true).map_err(|problem| LedgerError { file: path.display().to_string(), problem })
     }
@@ -128,20 +119,22 @@ impl Ledger {
     fn open_as(path: &Path, is_recording: bool) -> Result<Self, LedgerProblem> {
         let is_new = !file::exists(path)?;
         let files = Some(LedgerFiles::reserve(path));
-        let lock = if is_recording { Some(RecorderLock::take(path)?) } else { RecorderLock::take_existing(path)? };
+        let mut lock = if is_recording { Some(RecorderLock::take(path)?) } else { RecorderLock::take_existing(path)? };
         let page_bytes = if is_recording { RECORDER_PAGE_BYTES } else { PAGE_BYTES };
         let (conn, new) = if is_new {
             NewLedger::create(path, page_bytes).map(|(conn, new)| (conn, Some(new)))?
         } else {
             (file::open(path)?, None)
         };
-        // A recorder can have started while this run waited for the file.
-        let lock = if lock.is_none() { RecorderLock::take_existing(path)? } else { lock };
+        if lock.is_none() {
+            // A recorder can have started while this run waited for the file.
+            lock = RecorderLock::take_existing(path)?;
+        }
         if is_recording {
             conn.busy_timeout(file::SHORT_WAIT)?;
         }
         let is_migrating = older::migrate(&conn).map_err(|problem| triggers::explain(&conn, problem))?;
-        conn.execute_batch("SAVEPOINT uncommitted")?;
+        store::database::set_savepoint(&conn)?;
         Ok(Ledger {
             conn,
             path: path.to_owned(),
@@ -155,15 +148,16 @@ impl Ledger {
         })
     }
 
-    /// An empty ledger in a temporary file, which SQLite deletes when it is closed.
+    /// Returns an empty ledger in a temporary file, which SQLite deletes when it is closed.
     pub fn temporary() -> Result<Self, LedgerError> {
         let name = "temporary ledger";
-        match Connection::open("").and_then(|conn| create(&conn, PAGE_BYTES).map(|()| conn)) {
+        match Connection::open("").and_then(|conn| store::database::create(&conn, PAGE_BYTES).map(|()| conn)) {
             Ok(conn) => Ok(Ledger::around(conn, name)),
             Err(error) => Err(LedgerError { file: name.to_owned(), problem: error.into() }),
         }
     }
 
+    /// Wraps a connection whose file needs no lock and no care. Errors call the ledger by this `name`.
     fn around(conn: Connection, name: &str) -> Self {
         Ledger {
             conn,
@@ -178,18 +172,18 @@ impl Ledger {
         }
     }
 
-    /// False for a temporary one.
+    /// Returns false for a temporary ledger.
     pub(crate) fn is_kept(&self) -> bool {
         self.conn.path().is_none_or(|path| !path.is_empty())
     }
 
     fn commit(&mut self, durability: Durability) -> Result<(), LedgerProblem> {
         if durability == Durability::Deferred && self.is_recording {
-            self.conn.execute_batch("RELEASE uncommitted; SAVEPOINT uncommitted")?;
+            store::database::advance_savepoint(&self.conn)?;
             self.has_unflushed = true;
             return Ok(());
         }
-        self.conn.execute_batch("COMMIT").map_err(|error| match error.into() {
+        store::database::commit(&self.conn).map_err(|error| match error.into() {
             LedgerProblem::Busy if !self.is_recording => error::blocked_by_reader(),
             other => other,
         })?;
@@ -199,22 +193,19 @@ impl Ledger {
         if let Some(new) = self.new.take() {
             self.old_companions = new.finish()?;
         }
-        if !self.is_recording {
-            return Ok(());
-        }
+        if self.is_recording { self.begin_next_transaction(was_new) } else { Ok(()) }
+    }
+
+    /// Lets a recorder go on after a commit. `was_new` is true if that commit has given the file its name.
+    fn begin_next_transaction(&mut self, was_new: bool) -> Result<(), LedgerProblem> {
         if was_new {
             self.conn = file::open(&self.path)?;
-            self.conn.execute_batch("COMMIT")?;
+            store::database::commit(&self.conn)?;
         }
-        // Only now: a log that is refused must leave the file as it was.
-        if self.conn.pragma_query_value(None, "journal_mode", |row| row.get::<_, String>(0))? != "wal" {
-            self.conn.pragma_update(None, "journal_mode", "wal")?;
-        }
-        self.conn.pragma_update(None, "journal_size_limit", 32 << 20)?;
-        // For the savepoint, SQLite would otherwise copy each page that changes to a temporary file.
-        self.conn.pragma_update(None, "temp_store", "memory")?;
+        // This waits for the first commit, because a log that is refused must leave the file as it was.
+        store::database::use_write_ahead_log(&self.conn)?;
         self.conn.busy_timeout(file::PATIENCE)?;
-        self.conn.execute_batch("BEGIN IMMEDIATE; SAVEPOINT uncommitted")?;
+        store::database::continue_writing(&self.conn)?;
         if let Some(files) = &mut self.files {
             files.watch();
         }
@@ -228,7 +219,7 @@ impl Ledger {
 
     /// Drops what was written since the last commit.
     fn discard(&self) -> rusqlite::Result<()> {
-        if self.conn.is_autocommit() { Ok(()) } else { self.conn.execute_batch("ROLLBACK TO uncommitted") }
+        if self.conn.is_autocommit() { Ok(()) } else { store::database::roll_back_to_savepoint(&self.conn) }
     }
 
     /// Writes the deferred commits to the file. Nothing may have been written since the last of them.
@@ -265,35 +256,26 @@ impl Ledger {
 impl Drop for Ledger {
     /// Makes a recorder's ledger a single file again. If a reader prevents that, it stays valid as it is.
     fn drop(&mut self) {
-        if self.lock.is_some() && self.new.is_none() {
-            if self.has_unflushed {
-                let _ = self.conn.execute_batch("ROLLBACK TO uncommitted; COMMIT");
-            }
-            let _ = self.conn.execute_batch("ROLLBACK");
-            let _ = self.conn.busy_timeout(Duration::from_secs(1));
-            if self.check_files().is_ok() {
-                let _ = self.conn.pragma_update(None, "journal_mode", "delete");
-            } else {
-                // The open descriptors still reach the recorder's own files, but their names may now be another ledger's.
-                let _ = self.conn.pragma_update(None, "wal_checkpoint", "truncate");
-                let _ = self.conn.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true);
-            }
+        if self.lock.is_none() || self.new.is_some() {
+            return;
+        }
+        if self.has_unflushed && store::database::roll_back_to_savepoint(&self.conn).is_ok() {
+            let _ = store::database::commit(&self.conn);
+        }
+        let _ = store::database::roll_back(&self.conn);
+        let _ = self.conn.busy_timeout(Duration::from_secs(1));
+        if self.check_files().is_ok() {
+            let _ = store::database::remove_write_ahead_log(&self.conn);
+        } else {
+            // The open descriptors still reach the recorder's own files, but their names may now be another ledger's.
+            let _ = store::database::empty_write_ahead_log(&self.conn);
         }
     }
 }
 
-/// Begins the transaction of a new ledger, which nobody else can see yet.
-fn create(conn: &Connection, page_bytes: i64) -> rusqlite::Result<()> {
-    conn.pragma_update(None, "page_size", page_bytes)?;
-    conn.execute_batch("PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF; PRAGMA cache_size = -16000; BEGIN")?;
-    conn.execute_batch(schema::SQL)?;
-    conn.set_prepared_statement_cache_capacity(CACHED_STATEMENTS);
-    conn.pragma_update(None, "application_id", APPLICATION_ID)?;
-    conn.pragma_update(None, "user_version", SCHEMA_VERSION)
-}
-
 #[cfg(test)]
 mod tests {
+    use super::store::meta::{self, MetaKey};
     use super::*;
 
     #[test]
@@ -302,12 +284,10 @@ mod tests {
         let path = folder.path().join("ledger.db");
         let mut ledger = Ledger::open_to_record(&path).unwrap();
         ledger.commit(Durability::Flushed).unwrap();
-        ledger.conn.execute_batch("INSERT INTO meta VALUES ('step', 'committed')").unwrap();
+        meta::put(&ledger.conn, MetaKey::Rules, "committed").unwrap();
         ledger.commit(Durability::Deferred).unwrap();
-        ledger.conn.execute_batch("UPDATE meta SET value = 'unfinished' WHERE key = 'step'").unwrap();
+        meta::put(&ledger.conn, MetaKey::Rules, "unfinished").unwrap();
         drop(ledger);
-        let sql = "SELECT value FROM meta WHERE key = 'step'";
-        let step: String = Connection::open(path).unwrap().query_row(sql, [], |row| row.get(0)).unwrap();
-        assert_eq!(step, "committed");
+        assert_eq!(meta::get(&Connection::open(path).unwrap(), MetaKey::Rules).unwrap().unwrap(), "committed");
     }
 }

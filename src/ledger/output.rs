@@ -13,20 +13,21 @@ use crate::evidence::reserved::{DRAFT_PREFIX, open_unreserved};
 /// Only a kill during [`OutputFile::finish`] can leave a hidden copy, whose name ends with `.partial`.
 #[derive(Debug)]
 pub struct OutputFile {
+    /// The content, in a temporary file without a name.
     pub file: File,
-    /// The nearest folder that exists.
+    /// The nearest folder above the path that exists already.
     pub folder: PathBuf,
     path: PathBuf,
     /// The size of the file that is to be replaced, if there is one.
     replaced_bytes: Option<u64>,
-    /// Nobody but its owner may read it.
+    /// True if nobody but its owner may read the file.
     pub is_private: bool,
 }
 
 impl OutputFile {
-    /// Refuses to replace a file unless it is empty or `is_ours`, so that a slip costs no evidence.
+    /// Refuses to replace a file unless it is empty or `is_ours`, so that a mistyped path destroys no evidence.
     pub fn create(path: &Path, is_ours: impl FnOnce(File) -> bool) -> io::Result<Self> {
-        // A link stays, and what it leads to is replaced.
+        // If the path is a link, the link stays, and the file that it leads to is replaced.
         let (path, is_new) = match path.canonicalize() {
             Ok(path) => (path, false),
             Err(e) if e.kind() == ErrorKind::NotFound => (std::path::absolute(path)?, true),
@@ -34,9 +35,9 @@ impl OutputFile {
         };
         let mut replaced_bytes = None;
         if !is_new {
-            let found = path.metadata()?;
-            replaced_bytes = Some(found.len());
-            if !found.is_file() || (found.len() > 0 && !is_ours(open_unreserved(&path)?)) {
+            let existing = path.metadata()?;
+            replaced_bytes = Some(existing.len());
+            if !existing.is_file() || (existing.len() > 0 && !is_ours(open_unreserved(&path)?)) {
                 return Err(io::Error::other("raftscope did not write what is there; name another file"));
             }
         }
@@ -54,7 +55,7 @@ impl OutputFile {
     pub(super) fn finish_database(mut self) -> io::Result<OldCompanions> {
         let draft = self.write_draft()?;
         // If another run has created a database since, those files are in use.
-        if self.path.metadata().ok().map(|found| found.len()) != self.replaced_bytes {
+        if self.path.metadata().ok().map(|existing| existing.len()) != self.replaced_bytes {
             return Err(io::Error::new(ErrorKind::AlreadyExists, "another program has just written this file"));
         }
         let companions = OldCompanions::move_aside(&self.path)?;
@@ -65,6 +66,7 @@ impl OutputFile {
         Ok(companions)
     }
 
+    /// Copies the content to a hidden file in the final folder, from which a rename can give it its name.
     fn write_draft(&mut self) -> io::Result<NamedTempFile> {
         let folder = self.path.parent().unwrap_or(&self.path);
         fs::create_dir_all(folder)?;
@@ -72,19 +74,18 @@ impl OutputFile {
         builder.prefix(DRAFT_PREFIX).suffix(".partial");
         #[cfg(unix)]
         if !self.is_private {
-            // As for any new file.
+            // The umask reduces these permissions, as it does for any new file.
             builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o666));
         }
         let mut named = builder.tempfile_in(folder)?;
         self.file.rewind()?;
-        // From file to file, the kernel copies.
         io::copy(&mut self.file, named.as_file_mut())?;
         named.as_file().sync_all()?;
         Ok(named)
     }
 
     fn give_name(&self, draft: NamedTempFile) -> io::Result<()> {
-        // Another program's file can have appeared since.
+        // A new file must not replace one that another program has created since.
         let is_new = self.replaced_bytes.is_none();
         let done = if is_new { draft.persist_noclobber(&self.path) } else { draft.persist(&self.path) };
         done.map(drop).map_err(|e| e.error)

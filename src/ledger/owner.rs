@@ -1,4 +1,4 @@
-//! Whose log it is: the cluster and server that name the rows and files of an export.
+//! Finds the names of the cluster and the server that a log belongs to. They label the rows and files of an export.
 
 use std::fmt;
 use std::path::{Component, Path};
@@ -6,18 +6,19 @@ use std::str::FromStr;
 
 use crate::fsm::state::State;
 
-/// The longest name, in bytes: two of them and an extension still fit into a file name everywhere.
+/// A name has at most this many bytes, so that two names and an extension fit into a file name on every system.
 const LONGEST: usize = 100;
 
-/// The names of Nomad's own folders, and of those where systems keep data: they are the same on every server.
+/// Nomad's own folders, and those in which systems keep data, have the same names on every server.
 const COMMON: &str = "raft server wal snapshots state data nomad opt var lib srv usr etc mnt media tmp home root private \
                       alloc local";
 
+/// These extensions of evidence are no part of a name.
 const ENDINGS: [&str; 12] =
     [".gz", ".tgz", ".xz", ".zst", ".tar", ".snap", ".json", ".ndjson", ".db", ".bin", ".wal", ".raft"];
 
-/// The name of a cluster or a server: letters, digits, `.`, `-` and `_`, the first a letter or a digit, since Spark, Hive
-/// and Trino skip files that begin otherwise.
+/// The name of a cluster or a server. It has letters, digits, `.`, `-` and `_`. It begins with a letter or a digit,
+/// because Spark, Hive and Trino skip files that begin otherwise.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OwnerName(String);
 
@@ -51,15 +52,16 @@ pub struct LogOwner {
     pub server: OwnerName,
 }
 
-/// The cluster and the server that a path names: `prod` and `s1` for `prod/s1/server/raft` and `prod/s1.tar.gz`, since
-/// evidence of several servers is mostly kept in a folder for each.
+/// Guesses the cluster and the server from a path, because the evidence of several servers is mostly kept in a folder for
+/// each. It returns `prod` and `s1` for `prod/s1/server/raft`, and for `prod/s1.tar.gz`.
 pub fn hint(path: &Path) -> [Option<OwnerName>; 2] {
     if path == Path::new("-") {
         return [None, None];
     }
-    // As it was typed, links and all, unless it goes up somewhere.
-    let up = path.components().any(|part| part == Component::ParentDir);
-    let path = if up { path.canonicalize() } else { std::path::absolute(path) }.unwrap_or_else(|_| path.to_owned());
+    // Links are resolved only if the path has `..`, because the names that somebody typed say more.
+    let goes_up = path.components().any(|part| part == Component::ParentDir);
+    let path =
+        if goes_up { path.canonicalize() } else { std::path::absolute(path) }.unwrap_or_else(|_| path.to_owned());
     let parts: Vec<&str> = path
         .components()
         .filter_map(|part| match part {
@@ -67,25 +69,28 @@ pub fn hint(path: &Path) -> [Option<OwnerName>; 2] {
             _ => None,
         })
         .collect();
-    let in_snapshots = |at: usize| at.checked_sub(1).and_then(|before| parts.get(before)) == Some(&"snapshots");
-    let mut names = parts
-        .iter()
-        .enumerate()
-        .rev()
-        .filter(|(at, _)| !in_snapshots(*at))
-        .filter_map(|(at, part)| if at + 1 == parts.len() { own(without_endings(part)) } else { own(part) });
-    let server = names.next();
-    [names.next(), server]
+    let mut names = Vec::new();
+    for (position, part) in parts.iter().enumerate() {
+        let is_folder_of_snapshot = parts[..position].last() == Some(&"snapshots");
+        let is_last = position + 1 == parts.len();
+        if !is_folder_of_snapshot
+            && let Some(name) = distinctive_name(if is_last { without_endings(part) } else { part })
+        {
+            names.push(name);
+        }
+    }
+    let server = names.pop();
+    [names.pop(), server]
 }
 
-/// The ID that a cluster gave itself; `None` where the state has none, or what no Nomad makes.
+/// Returns the ID that a cluster gave itself, or `None` if the state has no ID in the form that Nomad makes.
 pub fn cluster_id(state: &State) -> Option<OwnerName> {
     let id = state.cluster_id()?;
     let is_uuid = id.len() == 36 && id.bytes().all(|b| b.is_ascii_hexdigit() || b == b'-');
     if is_uuid { id.parse().ok() } else { None }
 }
 
-fn own(part: &str) -> Option<OwnerName> {
+fn distinctive_name(part: &str) -> Option<OwnerName> {
     if COMMON.split(' ').any(|common| common == part) { None } else { part.parse().ok() }
 }
 
@@ -101,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_folder_for_each_server_names_it_and_those_of_every_system_name_nobody() {
+    fn the_folder_of_a_server_gives_its_name_but_common_folders_do_not() {
         for path in [
             "/evidence/prod-eu/s1/server/raft",
             "/evidence/prod-eu/s1.tar.gz",
@@ -115,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_a_part_of_a_file_name_that_engines_read() {
+    fn a_name_must_suit_the_file_names_that_query_engines_read() {
         for good in ["global", "eu-west_1", "nomad-1.eu.example.com", "7", "münchen"] {
             assert!(good.parse::<OwnerName>().is_ok(), "{good}");
         }

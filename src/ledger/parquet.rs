@@ -1,11 +1,12 @@
-//! The ledger as Parquet, one file for each table and server, so that a folder or bucket with the files of many clusters
-//! is one table.
+//! Exports the ledger as Parquet. There is one file for each table and server, so that a folder or a bucket with the files
+//! of many clusters reads as one table.
 //!
 //! The columns are those of `schema.sql`, after the server's cluster and name. Arrow's arrays are left out: they would
 //! double what has to be compiled, and the rows come from SQLite anyway.
 
 use std::fs::File;
 use std::io;
+use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -23,11 +24,12 @@ use rusqlite::Connection;
 use rusqlite::types::FromSql;
 
 use super::owner::LogOwner;
-use super::{Ledger, LedgerError, LedgerProblem, OutputFile};
+use super::store::table_copy::TableCopy;
+use super::{Ledger, LedgerError, LedgerProblem, OutputFile, store};
 
 pub const TABLES: [&str; 5] = ["entry", "event", "count_change", "fault", "finding"];
 
-/// Exported too. [`TABLES`] keeps its length for the programs that use it.
+/// These tables are exported too. [`TABLES`] keeps its length for the programs that use it.
 pub const MORE_TABLES: [&str; 3] = ["gap", "problem", "token"];
 
 /// Readers take one row group at a time, and one column of it is held in memory here.
@@ -54,7 +56,7 @@ pub fn write(ledger: &Ledger, owner: &LogOwner, dir: &Path) -> Result<(), Ledger
     complete.into_iter().try_for_each(|(output, path)| output.finish().map_err(|e| failed(path, e.into())))
 }
 
-/// An earlier export of the same server.
+/// Returns true if the file is an earlier export of the same server.
 fn is_export_of(owner: &LogOwner, file: File) -> bool {
     let reader = SerializedFileReader::new(file).ok();
     let facts = reader.as_ref().and_then(|reader| reader.metadata().file_metadata().key_value_metadata());
@@ -66,18 +68,10 @@ fn is_export_of(owner: &LogOwner, file: File) -> bool {
 }
 
 fn write_table(conn: &Connection, table: &str, owner: &LogOwner, file: File) -> Result<(), LedgerProblem> {
-    // A view would be worked out again for each column.
-    conn.execute_batch(&format!(
-        "DROP TABLE IF EXISTS temp.export; CREATE TEMP TABLE export AS SELECT * FROM {table} ORDER BY 1"
-    ))?;
-    let mut columns = conn.prepare("SELECT name, type FROM pragma_table_info(?) WHERE name != 'secret_hash'")?;
-    let columns = columns.query_map([table], |row| Ok((row.get(0)?, row.get(1)?)))?;
-    let columns = columns.collect::<rusqlite::Result<Vec<(String, String)>>>()?;
+    let copy = TableCopy::new(conn, table)?;
     let owners = [("cluster", owner.cluster.as_str()), ("server", owner.server.as_str())];
 
-    let mut facts = conn.prepare("SELECT key, CAST(value AS TEXT) FROM meta")?;
-    let facts = facts.query_map([], |row| Ok((row.get(0)?, row.get(1)?)))?;
-    let mut facts = facts.collect::<rusqlite::Result<Vec<(String, Option<String>)>>>()?;
+    let mut facts = store::table_copy::meta_as_text(conn)?;
     facts.extend(owners.map(|(key, value)| (key.to_owned(), Some(value.to_owned()))));
     let facts = facts.into_iter().map(|(key, value)| KeyValue::new(format!("{PREFIX}{key}"), value)).collect();
 
@@ -85,20 +79,19 @@ fn write_table(conn: &Connection, table: &str, owner: &LogOwner, file: File) -> 
         .set_compression(Compression::ZSTD(ZstdLevel::default()))
         .set_created_by(concat!("raftscope version ", env!("CARGO_PKG_VERSION")).to_owned())
         .set_key_value_metadata(Some(facts));
-    let own = columns.iter().map(|(name, declared)| (&**name, &**declared));
-    let schema = schema(table, owners.iter().map(|(name, _)| (*name, "TEXT")).chain(own))?;
+    let columns = copy.columns.iter().map(|column| (&*column.name, &*column.declared_type));
+    let schema = schema(table, owners.iter().map(|(name, _)| (*name, "TEXT")).chain(columns))?;
     let mut file = SerializedFileWriter::new(file, schema, Arc::new(properties.build()))?;
-    let rows: i64 = conn.query_row("SELECT count(*) FROM temp.export", [], |row| row.get(0))?;
-    for first in (1..=rows).step_by(GROUP_ROWS as usize) {
-        let last = rows.min(first + GROUP_ROWS - 1);
+    for first in (1..=copy.rows).step_by(GROUP_ROWS as usize) {
+        let last = copy.rows.min(first + GROUP_ROWS - 1);
         let mut group = file.next_row_group()?;
         for (_, value) in owners {
             let values = vec![ByteArray::from(value); (last - first + 1) as usize];
             write_column::<ByteArrayType>(&mut group, &values, &vec![1; values.len()])?;
         }
-        for (column, declared) in &columns {
-            let rows = Rows { conn, column, first, last };
-            match &**declared {
+        for column in &copy.columns {
+            let rows = Rows { copy: &copy, column: &column.name, numbers: first..=last };
+            match &*column.declared_type {
                 "TEXT" => rows.write::<ByteArrayType, String>(&mut group, |text| Some(text.into_bytes().into()))?,
                 "BOOLEAN" => rows.write::<BoolType, bool>(&mut group, Some)?,
                 // Spark reads no nanoseconds.
@@ -116,33 +109,32 @@ fn write_table(conn: &Connection, table: &str, owner: &LogOwner, file: File) -> 
 
 /// The rows of a column that make one row group.
 struct Rows<'a> {
-    conn: &'a Connection,
+    copy: &'a TableCopy<'a>,
     column: &'a str,
-    first: i64,
-    last: i64,
+    numbers: RangeInclusive<i64>,
 }
 
 impl Rows<'_> {
+    /// Reads the values from SQLite as `S`, and writes them with the Parquet type `P`.
     fn write<P: DataType, S: FromSql>(
         &self,
         group: &mut SerializedRowGroupWriter<'_, File>,
         convert: impl Fn(S) -> Option<P::T>,
     ) -> Result<(), LedgerProblem> {
-        let sql = format!("SELECT {} FROM temp.export WHERE rowid BETWEEN ? AND ?", self.column);
-        let mut rows = self.conn.prepare(&sql)?;
-        let mut rows = rows.query([self.first, self.last])?;
         let mut values = Vec::new();
         let mut levels = Vec::new();
-        while let Some(row) = rows.next()? {
-            let value = row.get::<_, Option<S>>(0)?.and_then(&convert);
+        self.copy.each_value(self.column, &self.numbers, |stored: Option<S>| {
+            let value = stored.and_then(&convert);
             levels.push(i16::from(value.is_some()));
-            values.extend(value);
-        }
+            if let Some(value) = value {
+                values.push(value);
+            }
+        })?;
         write_column::<P>(group, &values, &levels)
     }
 }
 
-/// Writes the values that are not NULL; of the levels, each row has one: 1 for a value, 0 for NULL.
+/// `values` has only those that are not NULL. `levels` has a number for each row, which is 1 for a value and 0 for NULL.
 fn write_column<P: DataType>(
     group: &mut SerializedRowGroupWriter<'_, File>,
     values: &[P::T],
@@ -155,6 +147,7 @@ fn write_column<P: DataType>(
     Ok(())
 }
 
+/// Each column is given as its name and its type in `schema.sql`.
 fn schema<'c>(table: &str, columns: impl Iterator<Item = (&'c str, &'c str)>) -> Result<TypePtr, ParquetError> {
     let columns = columns.map(|(name, declared)| {
         let (physical, logical) = match declared {

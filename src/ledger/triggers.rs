@@ -4,15 +4,8 @@ use std::io;
 
 use rusqlite::{Connection, ErrorCode, Result as Sqlite};
 
-use super::LedgerProblem;
-use super::sql::CachedQueries;
+use super::{LedgerProblem, store};
 use crate::cluster::words::joined_by;
-
-struct Trigger {
-    name: String,
-    table: String,
-    sql: String,
-}
 
 /// Returns the problem unchanged unless a trigger can have caused it.
 pub(super) fn explain(conn: &Connection, problem: LedgerProblem) -> LedgerProblem {
@@ -36,17 +29,9 @@ pub(super) fn explain(conn: &Connection, problem: LedgerProblem) -> LedgerProble
 
 /// Returns the triggers that raise this message or cannot be compiled, or else all of them.
 fn suspects(conn: &Connection, message: &str) -> Sqlite<Vec<String>> {
-    let sql = "SELECT name, tbl_name, sql FROM main.sqlite_schema WHERE type = 'trigger' ORDER BY name";
-    let triggers = conn.rows(sql, [], |row| Ok(Trigger { name: row.get(0)?, table: row.get(1)?, sql: row.get(2)? }))?;
-    let (likely, others): (Vec<_>, Vec<_>) = triggers
+    let (likely, others): (Vec<_>, Vec<_>) = store::schema::triggers(conn)?
         .into_iter()
-        .partition(|trigger| trigger.sql.contains(message) || !can_compile_writes(conn, &trigger.table));
+        .partition(|trigger| trigger.sql.contains(message) || !store::schema::can_compile_writes(conn, &trigger.table));
     let suspects = if likely.is_empty() { others } else { likely };
     Ok(suspects.into_iter().map(|trigger| trigger.name).collect())
-}
-
-fn can_compile_writes(conn: &Connection, table: &str) -> bool {
-    let table = table.replace('"', "\"\"");
-    conn.prepare(&format!("INSERT INTO \"{table}\" DEFAULT VALUES")).is_ok()
-        && conn.prepare(&format!("DELETE FROM \"{table}\"")).is_ok()
 }

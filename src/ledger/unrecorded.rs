@@ -1,9 +1,8 @@
-//! What older schemas did not record, and up to which entry. The table `meta` has a row for each.
+//! Says what older schemas did not record, and up to which entry. The table `meta` has a key for each such thing.
 
-use rusqlite::{Connection, Result, params};
+use rusqlite::{Connection, Result};
 
-use super::older;
-use super::sql::{CachedQueries, index, int};
+use super::{older, store};
 use crate::types::Index;
 
 #[derive(Clone, Copy)]
@@ -11,9 +10,11 @@ pub(super) enum Unrecorded {
     Events,
     Specs,
     Accessors,
+    /// The accessors of the tokens that sent requests.
     Problems,
-    /// Their status changes and registrations. No later run adds them, since migrated events stay as they are.
+    /// The status changes and registrations of nodes. No later run adds them, because migrated acts stay as they are.
     Nodes,
+    /// The earlier wordings of problems.
     Revisions,
     Health,
 }
@@ -44,31 +45,29 @@ impl Unrecorded {
         }
     }
 
-    /// A query for the rows of `stored`, which is the table `meta` of an older schema, and for one more row for each
-    /// thing that this schema did not record.
+    /// Returns a query for the rows of `stored`, which is the table `meta` of an older schema. The query has one more row
+    /// for each thing that this schema did not record.
     pub(super) fn meta_rows(version: i64, stored: &str) -> String {
         let missing = Self::ALL.into_iter().filter(|what| what.is_missing_in(version));
-        let keys: serde_json::Value = missing.map(Self::key).collect();
-        // Without the inner query, SQLite adds a caller's condition to the maximum, and then reads every entry.
-        format!(
-            "SELECT key, value FROM {stored} WHERE key NOT IN (SELECT value FROM json_each('{keys}'))
-             UNION ALL
-             SELECT value, last FROM json_each('{keys}'), (SELECT (SELECT max(idx) FROM entry) AS last) WHERE last NOT NULL"
-        )
+        store::meta::query_with_unrecorded(stored, &missing.map(Self::key).collect::<Vec<_>>())
     }
 
-    /// The last entry that lacks it.
+    /// Returns the last entry for which the ledger lacks this thing.
     pub(super) fn through(self, conn: &Connection) -> Result<Option<Index>> {
-        Ok(conn.value("SELECT value FROM meta WHERE key = ?", [self.key()])?.map(index))
+        store::meta::unrecorded_through(conn, self.key())
     }
 
-    /// Notes that a run has recorded it for the entries after `after`, up to `last`.
-    pub(super) fn filled(self, conn: &Connection, after: Index, last: Index) -> Result<()> {
-        let sql = "UPDATE meta SET value = ?2 WHERE key = ?1 AND value > ?2 AND value <= ?3";
-        conn.run(sql, params![self.key(), int(after.0), int(last.0)])?;
-        conn.run("DELETE FROM meta WHERE key = ? AND value < (SELECT min(idx) FROM entry)", [self.key()]).map(drop)
+    /// Returns true if the ledger lacks this thing for the entry `at`, or for a later one.
+    pub(super) fn reaches(self, conn: &Connection, at: Index) -> Result<bool> {
+        Ok(self.through(conn)?.is_some_and(|last| last >= at))
     }
 
+    /// Notes that a run has recorded this thing for the entries after `after`, up to `last`.
+    pub(super) fn mark_recorded(self, conn: &Connection, after: Index, last: Index) -> Result<()> {
+        store::meta::reduce_unrecorded(conn, self.key(), after, last)
+    }
+
+    /// Returns `None` if no entry lacks this thing.
     pub(super) fn warning(self, conn: &Connection) -> Result<Option<String>> {
         let (what, options) = match self {
             Unrecorded::Events => ("events", Some("--db")),

@@ -1,4 +1,5 @@
-//! Says whose word counts at each index, if a run and the ledger differ.
+//! Says whose findings count at each index, if the two *sides* differ. One side is the ledger with its stored rows, and the
+//! other is the run that is being merged into it.
 //!
 //! A side that has replayed an index knows all that was wrong there, so its silence proves that nothing else was. Where
 //! nobody has a state, each side knows only what it has reconstructed, and the facts of both count.
@@ -23,7 +24,7 @@ pub(in crate::ledger) struct SideRange {
 pub(in crate::ledger) struct Authority {
     /// The indexes with a state, and the side that decides there. They are in order, and do not overlap.
     pub states: Vec<SideRange>,
-    /// The entries that a side has seen, but that are not part of the current history.
+    /// The entries that a side has seen, but that were overwritten or undone, and so are not part of the current history.
     pub withdrawn: Vec<SideRange>,
     /// The sides that have read the last entry, in order of preference.
     pub latest: &'static [Side],
@@ -32,6 +33,7 @@ pub(in crate::ledger) struct Authority {
 }
 
 impl Authority {
+    /// Returns the side that decides at an index, or `None` if neither has a state there.
     pub fn side_at(&self, index: Index) -> Option<Side> {
         let range = self.states_from(index).first()?;
         range.indexes.contains(&index).then_some(range.side)
@@ -61,7 +63,7 @@ impl Authority {
 
     /// Returns true if the account that `side` gives of the state after this entry is replaced or withdrawn.
     pub fn overrules(&self, side: Side, index: Index) -> bool {
-        self.is_withdrawn(side, index) || self.side_at(index).is_some_and(|own| own != side)
+        self.is_withdrawn(side, index) || self.side_at(index).is_some_and(|deciding| deciding != side)
     }
 
     /// Returns true if the account that `side` gives of this entry's effect is replaced or withdrawn. The other side's

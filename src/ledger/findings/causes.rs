@@ -1,14 +1,19 @@
-//! Gives merged faults and findings their causes. A guilty entry belongs to the fault in which it struck.
+//! Gives merged faults and findings their causes.
+//!
+//! A cause is one mechanism with its *guilty entries*, at which it made a count wrong or worse. A guilty entry belongs to
+//! the merged fault in which it struck, unless the other side has replayed it and found it harmless. A *side* is either
+//! the ledger or the run that is being merged into it.
 
 use std::collections::BTreeSet;
 
 use super::authority::{Authority, Side};
 use super::merge::state_at;
 use super::periods::MergedPeriod;
-use super::rows::{FaultRow, FindingRow, MergedRow};
 use crate::audit::fault::FaultCause;
 use crate::audit::finding::{Cause, Finding, FindingKind, Rule};
 use crate::audit::restore;
+use crate::ledger::store::fault::FaultRow;
+use crate::ledger::store::finding::FindingRow;
 use crate::replay::clock::EntryRef;
 use crate::types::{Index, Term};
 
@@ -26,17 +31,19 @@ pub(super) fn unknown(index: Index) -> Cause {
     Cause { rule: Rule::Base, at: state_at(index), detail, ..Cause::default() }
 }
 
-/// Returns true if a known cause of something that began at `start` stands.
+/// Returns true if a cause that `side` gives for something that began at `start` is known, and not refuted.
 pub(super) fn is_upheld(cause: &Cause, side: Side, start: Index, authority: &Authority) -> bool {
     is_known(cause) && !is_refuted(cause.at.index, side, start, authority)
 }
 
-/// Returns true if both causes are the same, and only the `other` names who sent its entry. A copy can lack the token.
-pub(super) fn adds_sender(other: &Cause, own: &Cause) -> bool {
-    other.at.index == own.at.index && other.mechanism() == own.mechanism() && other.by.is_some() && own.by.is_none()
+/// Returns true if both causes are the same, and only the `candidate` names who sent its entry. A copy can lack the token.
+pub(super) fn adds_sender(candidate: &Cause, chosen: &Cause) -> bool {
+    let is_same = candidate.at.index == chosen.at.index && candidate.mechanism() == chosen.mechanism();
+    is_same && candidate.by.is_some() && chosen.by.is_none()
 }
 
-/// A purge makes a count wrong only when its job comes back, so the other side must have replayed both entries.
+/// Returns true if the other side has replayed both the guilty entry and the start. Both are needed, because a purge
+/// makes a count wrong only when its job comes back.
 fn is_refuted(guilty: Index, side: Side, start: Index, authority: &Authority) -> bool {
     authority.overrules_entry(side, guilty) && authority.overrules_entry(side, guilty.max(start))
 }
@@ -53,60 +60,70 @@ pub(super) fn best_beginning<'r>(
 ) -> Option<&'r FaultRow> {
     let candidates =
         merged.predecessors.iter().filter_map(|number| rows.get(*number)).filter(|row| row.start() == merged.start);
+    // An entry beats a snapshot that only shows the fault. If nothing else differs, the stored row stays.
     candidates.max_by_key(|row| {
         let is_valid = !authority.overrules_entry(row.side(), merged.start);
         (is_valid, !row.since.at.is_state(), row.since.time.is_some(), row.side() == Side::Ledger)
     })
 }
 
-/// Gives each of the `faults` the causes that `rows` have for it. `merged` has the period of each.
-pub(super) fn share_out(faults: &mut [FaultRow], merged: &[MergedPeriod], rows: &[FaultRow], authority: &Authority) {
-    for (fault, period) in faults.iter_mut().zip(merged) {
-        let seen = period.sightings.iter().map(|sighting| sighting.period);
-        let mut members: Vec<_> =
-            seen.chain(period.predecessors.iter().copied()).collect::<BTreeSet<_>>().into_iter().collect();
-        // If both sides describe the same entry, the first description stays.
-        members.sort_by_key(|number| rows.get(*number).map(|row| Some(row.side()) != authority.side_at(period.start)));
-        for (number, row) in members.into_iter().filter_map(|number| Some((number, rows.get(number)?))) {
-            let is_predecessor = period.predecessors.contains(&number);
-            for cause in row.causes.iter().filter(|cause| is_known(&cause.first)) {
-                let mut entries = cause.entries.clone();
-                entries.retain(|&entry| {
-                    let is_within = period.contains(entry) || (is_predecessor && entry <= row.start());
-                    is_within && !is_refuted(entry, row.side(), row.start(), authority)
-                });
-                add(&mut fault.causes, cause, entries, if is_predecessor { unread_entries(cause) } else { 0 });
-            }
-        }
-        for other in period.predecessors.iter().filter_map(|number| rows.get(*number)).flat_map(|row| &row.causes) {
-            for own in fault.causes.iter_mut().filter(|own| adds_sender(&other.first, &own.first)) {
-                own.first = other.first.clone();
-                own.explanation.clone_from(&other.explanation);
-            }
-        }
-        fault.causes.sort_by_key(|cause| cause.first.at.index);
-        if let Some(cause) = unknown_beginning(period, rows, &fault.causes, authority) {
-            fault.causes.insert(0, cause);
+/// Returns the causes that `rows` have for one merged fault, the oldest first.
+pub(super) fn of_fault(period: &MergedPeriod, rows: &[FaultRow], authority: &Authority) -> Vec<FaultCause> {
+    let mut causes = Vec::new();
+    for number in contributing_rows(period, rows, authority) {
+        let Some(row) = rows.get(number) else { continue };
+        // The causes from before a row's start go to the first merged fault that overlaps the row.
+        let is_predecessor = period.predecessors.contains(&number);
+        for cause in row.causes.iter().filter(|cause| is_known(&cause.first)) {
+            let mut entries = cause.entries.clone();
+            entries.retain(|&entry| {
+                let is_within = period.contains(entry) || (is_predecessor && entry <= row.start());
+                is_within && !is_refuted(entry, row.side(), row.start(), authority)
+            });
+            add(&mut causes, cause, entries, if is_predecessor { unread_entries(cause) } else { 0 });
         }
     }
+    for candidate in period.predecessors.iter().filter_map(|number| rows.get(*number)).flat_map(|row| &row.causes) {
+        for cause in causes.iter_mut().filter(|cause| adds_sender(&candidate.first, &cause.first)) {
+            cause.first = candidate.first.clone();
+            cause.explanation.clone_from(&candidate.explanation);
+        }
+    }
+    causes.sort_by_key(|cause| cause.first.at.index);
+    if let Some(cause) = unknown_beginning(period, rows, &causes, authority) {
+        causes.insert(0, cause);
+    }
+    causes
 }
 
-/// A stored cause can have old entries that no commit needs to read.
+/// Returns the positions of the rows that overlap a merged fault. The side that decides at its start comes first,
+/// because the first description of an entry stays.
+fn contributing_rows(period: &MergedPeriod, rows: &[FaultRow], authority: &Authority) -> Vec<usize> {
+    let seen = period.sightings.iter().map(|sighting| sighting.period);
+    let distinct: BTreeSet<_> = seen.chain(period.predecessors.iter().copied()).collect();
+    let mut numbers: Vec<_> = distinct.into_iter().collect();
+    let deciding = authority.side_at(period.start);
+    numbers.sort_by_key(|number| rows.get(*number).is_some_and(|row| Some(row.side()) != deciding));
+    numbers
+}
+
+/// Returns how many old entries of a stored cause the commit has not needed to read.
 fn unread_entries(cause: &FaultCause) -> usize {
     cause.times.saturating_sub(cause.entries.len())
 }
 
-/// Adds some entries of a cause.
+/// Adds some entries of a cause, and a number of `unread` ones. Each mechanism has only one item in `causes`.
 fn add(causes: &mut Vec<FaultCause>, cause: &FaultCause, mut entries: BTreeSet<Index>, mut unread: usize) {
     let Some(&earliest) = entries.first() else { return };
     let mut described = describe(cause, earliest);
-    if let Some(position) = causes.iter().position(|known| known.first.mechanism() == cause.first.mechanism()) {
-        let mut known = causes.remove(position);
-        unread += unread_entries(&known);
-        entries.append(&mut known.entries);
+    if let Some(position) = causes.iter().position(|earlier| earlier.first.mechanism() == cause.first.mechanism()) {
+        let mut earlier = causes.remove(position);
+        unread += unread_entries(&earlier);
+        entries.append(&mut earlier.entries);
+        // The earlier entry describes the cause. For the same entry, a description with a term beats one without.
         let rank = |cause: &FaultCause| (cause.first.at.index, cause.first.at.term == Term::default());
-        if rank(&known) <= rank(&described) {
-            described = known;
+        if rank(&earlier) <= rank(&described) {
+            described = earlier;
         }
     }
     causes.push(FaultCause { times: entries.len() + unread, entries, ..described });
@@ -114,20 +131,24 @@ fn add(causes: &mut Vec<FaultCause>, cause: &FaultCause, mut entries: BTreeSet<I
 
 /// Returns a cause without its entries, as it struck at one of them. A ledger has the details of only its first entry.
 fn describe(cause: &FaultCause, entry: Index) -> FaultCause {
-    let mut first = cause.first.clone();
-    let mut described = (cause.time, cause.explanation.clone());
-    if cause.entries.first() != Some(&entry) {
-        let mechanism = first.mechanism();
-        let at = EntryRef { index: entry, entry: first.at.entry, ..EntryRef::default() };
-        first = Cause { at, ..Cause::default() }.with_mechanism(mechanism);
-        described =
-            (None, format!("Entry {entry} made the count wrong. {}", mechanism.description()).trim_end().to_owned());
+    if cause.entries.first() == Some(&entry) {
+        let FaultCause { first, time, explanation, .. } = cause;
+        return FaultCause {
+            first: first.clone(),
+            time: *time,
+            times: 0,
+            entries: BTreeSet::new(),
+            explanation: explanation.clone(),
+        };
     }
-    let (time, explanation) = described;
-    FaultCause { first, time, times: 0, entries: BTreeSet::new(), explanation }
+    let mechanism = cause.first.mechanism();
+    let at = EntryRef { index: entry, entry: cause.first.at.entry.clone(), ..EntryRef::default() };
+    let first = Cause { at, ..Cause::default() }.with_mechanism(mechanism);
+    let explanation = format!("Entry {entry} made the count wrong. {}", mechanism.description()).trim_end().to_owned();
+    FaultCause { first, time: None, times: 0, entries: BTreeSet::new(), explanation }
 }
 
-/// Returns the cause that says that the beginning is unexplained, unless another side has explained it.
+/// Returns the cause that says that the beginning is unexplained, unless one of the `known` causes explains it.
 fn unknown_beginning(
     period: &MergedPeriod,
     rows: &[FaultRow],
@@ -143,9 +164,11 @@ fn unknown_beginning(
         let entries = BTreeSet::from([period.start]);
         return Some(FaultCause { first, time: None, times: 1, entries, explanation });
     };
+    // A cause that the earliest row has itself did not explain the start to that row, so it does not now.
     let explains_start = |cause: &FaultCause| {
-        cause.first.at.index <= period.start
-            && earliest.causes.iter().all(|own| own.first.at.index != cause.first.at.index || !is_known(&own.first))
+        let index = cause.first.at.index;
+        index <= period.start
+            && !earliest.causes.iter().any(|listed| listed.first.at.index == index && is_known(&listed.first))
     };
     if known.iter().any(explains_start) {
         return None;
@@ -167,14 +190,16 @@ pub(super) fn pass_to_negative_counts(findings: &mut [FindingRow]) {
     }
 }
 
+/// Returns true if a drift that includes a negative count explains it better than its own cause does. That is so if its
+/// own cause belongs to an earlier fault, or is unknown. A drift that makes the count too high explains nothing.
 fn has_better_cause(drift: &Finding, negative: &Finding) -> bool {
-    let (Some(own), Some(of_drift)) = (&negative.cause, &drift.cause) else { return false };
+    let (Some(of_negative), Some(of_drift)) = (&negative.cause, &drift.cause) else { return false };
     if drift.end().is_some_and(|end| end <= negative.at.index) {
         return false;
     }
-    let is_from_earlier_fault = own.at.index < drift.at.index && own.at.index != of_drift.at.index;
+    let is_from_earlier_fault = of_negative.at.index < drift.at.index && of_negative.at.index != of_drift.at.index;
     match drift.value {
-        Some(error) => error < 0 && (own.rule == Rule::Base || is_from_earlier_fault),
+        Some(error) => error < 0 && (of_negative.rule == Rule::Base || is_from_earlier_fault),
         None => is_from_earlier_fault,
     }
 }

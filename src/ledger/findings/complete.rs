@@ -1,26 +1,17 @@
 //! Completes the faults of a run with what the ledger knows from earlier runs.
 
-use rusqlite::{Connection, Result, params};
+use rusqlite::{Connection, Result};
 
-use super::rows::FaultRow;
-use super::store::complete_fault;
 use crate::audit::fault::Fault;
 use crate::audit::fault::origin::FaultOrigin;
-use crate::ledger::sql::{CachedQueries, int, stored};
+use crate::ledger::store;
 use crate::types::Index;
 
 /// Gives faults that are older than the log the beginning and the causes that the ledger knows. A long list of guilty
 /// entries is complete only from the index `first` on.
 pub fn complete(conn: &Connection, faults: &mut [Fault], first: Index) -> Result<()> {
-    let sql = format!(
-        "{} WHERE namespace = ?1 AND job = ?2 AND (+idx < ?3 OR (+idx = ?3 AND entry != 'snapshot'))
-              AND (lasts = 1 OR (lasts = 0 AND until_idx > ?3))",
-        FaultRow::SELECT
-    );
     for fault in faults.iter_mut().filter(|fault| fault.since.at.is_state()) {
-        let subject = params![fault.namespace, fault.parent, stored(fault.since.at.index)];
-        if let Some(mut row) = conn.rows(&sql, subject, FaultRow::read)?.pop() {
-            complete_fault(conn, &mut row, first)?;
+        if let Some(row) = store::fault::begun_before_state(conn, &fault.key(), fault.since.at.index, first)? {
             fault.begin_with(FaultOrigin { since: row.since, causes: row.causes, leader_change: row.leader_change });
             complete_details(conn, fault)?;
         }
@@ -28,16 +19,12 @@ pub fn complete(conn: &Connection, faults: &mut [Fault], first: Index) -> Result
     Ok(())
 }
 
-/// Gives the findings that begin with a snapshot what the ledger knows of the first such entry in their fault.
+/// A finding that begins with a snapshot has no detail. This gives it the first one that the ledger has for the same
+/// counter in its fault.
 fn complete_details(conn: &Connection, fault: &mut Fault) -> Result<()> {
-    let sql = "SELECT detail FROM finding
-                WHERE (kind, namespace, parent, counter) = (?, ?, ?, ?) AND idx BETWEEN ? AND ? AND detail NOT NULL
-                ORDER BY idx LIMIT 1";
-    let first = int(fault.since.at.index.0);
+    let first = fault.since.at.index;
     for finding in fault.findings.iter_mut().filter(|finding| finding.at.is_state() && finding.detail.is_none()) {
-        let last = int(finding.at.index.0);
-        let subject = params![finding.kind.name(), finding.namespace, finding.parent, finding.counter, first, last];
-        finding.detail = conn.value(sql, subject)?;
+        finding.detail = store::finding::first_detail(conn, finding, first)?;
     }
     Ok(())
 }

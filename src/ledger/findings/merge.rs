@@ -1,4 +1,5 @@
-//! Merges what a run and the ledger know of one job, under the law of the parts. It reads and writes nothing.
+//! Merges what a run and the ledger know of one job. It reads and writes nothing. The result says at least as much as each
+//! side, and contradicts neither, which `docs/internals/counts.md` calls the law of the parts.
 //!
 //! `periods.rs` decides which faults and findings there were. Each of them then takes its beginning from the row that
 //! knows that best, and its last numbers from the row that saw it last. A finding never outlasts its fault.
@@ -8,10 +9,11 @@ use std::sync::Arc;
 
 use super::authority::{Authority, Side};
 use super::periods::{self, MergedPeriod, Period, PeriodEndKind};
-use super::rows::{FaultRow, FindingRow, MergedRow, NamedCounts, STATE};
 use super::{causes, turns};
 use crate::audit::fault::DatedEntry;
 use crate::audit::finding::{Finding, FindingKind, Until};
+use crate::ledger::store::fault::{FaultRow, NamedCounts, STATE_AS_ENTRY};
+use crate::ledger::store::finding::FindingRow;
 use crate::replay::clock::EntryRef;
 use crate::replay::committed::Committed;
 use crate::types::{Index, Term};
@@ -27,6 +29,7 @@ pub(in crate::ledger) struct JobRows {
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct FindingSubject {
     kind: FindingKind,
+    /// The namespace, the parent, the job and the task group.
     names: [Option<Arc<str>>; 4],
     counter: Option<&'static str>,
 }
@@ -45,17 +48,16 @@ pub(super) fn merge(rows: &JobRows, judged_at: &[Index], authority: &Authority) 
     let right_at: Vec<_> = judged_at.iter().copied().filter(|index| !is_found(*index)).collect();
     let periods: Vec<_> = rows.faults.iter().map(|fault| fault_period(fault, rows, authority)).collect();
     let mut merged = periods::merge(&periods, &right_at, authority);
+    // A count that is wrong in another way after a gap belongs to a new fault.
     let turns = turns::find(&merged, &periods, &rows.findings);
     if !turns.is_empty() {
         merged = periods::merge(&periods, &[&right_at[..], &turns].concat(), authority);
     }
-    let mut faults: Vec<_> =
-        merged.iter().filter_map(|one| merged_fault(one, &rows.faults, &right_at, authority)).collect();
-    causes::share_out(&mut faults, &merged, &rows.faults, authority);
+    let faults = merged.iter().filter_map(|period| merged_fault(period, &rows.faults, &right_at, authority)).collect();
 
     let bounds = FaultBounds {
-        ends: merged.iter().filter_map(|one| one.end).collect(),
-        later_starts: merged.iter().filter(|one| one.is_later_part()).map(|one| one.start).collect(),
+        ends: merged.iter().filter_map(|period| period.end).collect(),
+        later_starts: merged.iter().filter(|period| period.is_later_part()).map(|period| period.start).collect(),
     };
     let mut by_subject: BTreeMap<FindingSubject, Vec<&FindingRow>> = BTreeMap::new();
     for row in &rows.findings {
@@ -72,7 +74,8 @@ pub(super) fn merge(rows: &JobRows, judged_at: &[Index], authority: &Authority) 
     JobRows { faults, findings }
 }
 
-/// Where a fault has no state, its findings and its guilty entries show that it was there.
+/// Returns the period of a fault. Where no side has a state, the fault's findings and guilty entries show that it was
+/// there.
 fn fault_period(fault: &FaultRow, rows: &JobRows, authority: &Authority) -> Period {
     let mut period = fault.period();
     let last = fault.end().map_or(authority.last, Index::prev);
@@ -80,15 +83,19 @@ fn fault_period(fault: &FaultRow, rows: &JobRows, authority: &Authority) -> Peri
         return period;
     }
     for finding in rows.findings.iter().map(FindingRow::period).filter(|finding| finding.side == period.side) {
-        let exact_end = finding.end.filter(|end| end.kind == PeriodEndKind::Exact);
-        period.seen_at.extend(exact_end.map(|end| end.index.prev()).into_iter().chain([finding.start]));
+        if let Some(end) = finding.end
+            && end.kind == PeriodEndKind::Exact
+        {
+            period.seen_at.push(end.index.prev());
+        }
+        period.seen_at.push(finding.start);
     }
     period.seen_at.extend(causes::guilty_entries(fault));
     period.seen_at.retain(|index| fault.contains(*index));
     period
 }
 
-/// The fault has no causes yet.
+/// Makes the row for a merged period. `right_at` has indexes at which the counts are known to have been right.
 fn merged_fault(
     merged: &MergedPeriod,
     rows: &[FaultRow],
@@ -106,7 +113,7 @@ fn merged_fault(
         until: merged.end.map(state_at),
         counters: BTreeMap::new(),
         groups: BTreeMap::new(),
-        causes: Vec::new(),
+        causes: causes::of_fault(merged, rows, authority),
         remedy: latest.remedy.clone(),
         is_current: latest.is_current,
     };
@@ -118,12 +125,18 @@ fn merged_fault(
         fault.since.time = predecessors().filter(|row| row.start() == merged.start).find_map(|row| row.since.time);
     }
     if fault.since.at.is_state() {
-        let known = predecessors().filter_map(|row| row.right_at).chain(right_at.iter().copied());
-        fault.right_at = known.filter(|index| *index < merged.start).max();
+        let right_indexes = predecessors().filter_map(|row| row.right_at).chain(right_at.iter().copied());
+        fault.right_at = right_indexes.filter(|index| *index < merged.start).max();
     }
     if let Some(ended) = merged.ended_with.and_then(|number| rows.get(number)) {
         fault.until.clone_from(&ended.until);
     }
+    add_counts(&mut fault, merged, latest, rows);
+    Some(fault)
+}
+
+/// Gives a merged fault the last counts of the `latest` row, and the worst counts of all rows that lie within it.
+fn add_counts(fault: &mut FaultRow, merged: &MergedPeriod, latest: &FaultRow, rows: &[FaultRow]) {
     if !merged.has_later_numbers {
         fault.counters.clone_from(&latest.counters);
         fault.groups.clone_from(&latest.groups);
@@ -143,9 +156,9 @@ fn merged_fault(
             }
         }
     }
-    Some(fault)
 }
 
+/// The worst count is the lowest for a counter that is too low, and otherwise the highest.
 fn keep_worst(counts: &mut NamedCounts, others: &NamedCounts) {
     for (name, count) in counts {
         let Some(other) = others.get(name) else { continue };
@@ -166,6 +179,7 @@ struct FaultBounds {
     later_starts: Vec<Index>,
 }
 
+/// Merges the findings of one counter. Each ends with its fault at the latest.
 fn merge_lasting(rows: &[&FindingRow], bounds: &FaultBounds, authority: &Authority) -> Vec<FindingRow> {
     let mut periods: Vec<_> = rows.iter().map(|row| row.period()).collect();
     for (period, row) in periods.iter_mut().zip(rows) {
@@ -174,9 +188,10 @@ fn merge_lasting(rows: &[&FindingRow], bounds: &FaultBounds, authority: &Authori
         }
     }
     let merged = periods::merge(&periods, &bounds.ends, authority);
-    merged.iter().filter_map(|one| merged_finding(one, rows, authority)).collect()
+    merged.iter().filter_map(|period| merged_finding(period, rows, authority)).collect()
 }
 
+/// Makes the row for a merged period, from the row that knows its beginning and the one that saw it last.
 fn merged_finding(merged: &MergedPeriod, rows: &[&FindingRow], authority: &Authority) -> Option<FindingRow> {
     let predecessors: Vec<_> = merged.predecessors.iter().filter_map(|number| rows.get(*number).copied()).collect();
     let mut row = match beginning_of_finding(merged.start, &predecessors, authority) {
@@ -189,25 +204,25 @@ fn merged_finding(merged: &MergedPeriod, rows: &[&FindingRow], authority: &Autho
     let finding = &mut row.finding;
     finding.severity = latest.severity;
     finding.until = Some(merged.end.map_or(Until::Never, Until::Index));
-    finding.until_entry = merged.end.map(|_| STATE.into());
+    finding.until_entry = merged.end.map(|_| STATE_AS_ENTRY.into());
     finding.final_value = if merged.has_later_numbers { None } else { latest.final_value };
     finding.count = if merged.has_later_numbers { None } else { latest.count };
     if let Some(ended) = merged.ended_with.and_then(|number| rows.get(number)) {
         finding.until_entry.clone_from(&ended.finding.until_entry);
         finding.final_value = ended.finding.final_value;
     }
-    let mut own: Vec<_> = merged.contained.iter().collect();
+    let mut rows_within: Vec<_> = merged.contained.iter().collect();
     if merged.has_own_worst() {
-        own.push(&merged.last_seen);
+        rows_within.push(&merged.last_seen);
     }
     let first_value = if finding.kind == FindingKind::Negative { finding.value } else { None };
     finding.min_value =
-        own.into_iter().filter_map(|number| rows.get(*number)?.finding.min_value).chain(first_value).min();
+        rows_within.into_iter().filter_map(|number| rows.get(*number)?.finding.min_value).chain(first_value).min();
     Some(row)
 }
 
-/// Of the rows that begin at the same index, a replayed one beats a reconstructed one, an exact one beats a bound, and
-/// one with more facts beats one with fewer. The cause can come from another of them.
+/// Returns the best of the rows that begin at `start`. A replayed one beats a reconstructed one, an exact one beats a
+/// bound, and one with more facts beats one with fewer. The cause can come from another of them.
 fn beginning_of_finding(start: Index, rows: &[&FindingRow], authority: &Authority) -> Option<FindingRow> {
     let candidates = || rows.iter().filter(|row| row.start() == start);
     let rank = |row: &&&FindingRow| {
@@ -226,22 +241,22 @@ fn beginning_of_finding(start: Index, rows: &[&FindingRow], authority: &Authorit
     for other in candidates() {
         best.finding.committed = surest(best.finding.committed, other.finding.committed);
         let Some(cause) = &other.finding.cause else { continue };
-        let own = best.finding.cause.as_ref();
-        if own.is_some_and(|own| causes::adds_sender(cause, own)) {
+        let chosen = best.finding.cause.as_ref();
+        if chosen.is_some_and(|chosen| causes::adds_sender(cause, chosen)) {
             best.finding.cause = Some(cause.clone());
             // The detail names the sender of a parent's registration.
             best.finding.detail.clone_from(&other.finding.detail);
-        } else if !own.is_some_and(causes::is_known) && causes::is_upheld(cause, other.side(), start, authority) {
+        } else if !chosen.is_some_and(causes::is_known) && causes::is_upheld(cause, other.side(), start, authority) {
             best.finding.cause = Some(cause.clone());
         }
     }
     Some(best)
 }
 
-fn surest(one: Option<Committed>, other: Option<Committed>) -> Option<Committed> {
+fn surest(a: Option<Committed>, b: Option<Committed>) -> Option<Committed> {
     [Committed::Proven, Committed::Inferred, Committed::Unknown]
         .into_iter()
-        .find(|sure| [one, other].contains(&Some(*sure)))
+        .find(|level| [a, b].contains(&Some(*level)))
 }
 
 /// Returns the part of a finding that is known only from the start of `merged` on. It keeps the cause and the first

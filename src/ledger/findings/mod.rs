@@ -1,4 +1,4 @@
-//! Saves what the audit found, as rows of `fault` and `finding`.
+//! Merges what a run's audit has found with the ledger's rows of `fault` and `finding`, and saves the result.
 //!
 //! ```text
 //! the run's rows + the ledger's rows + who has replayed what → the merged rows → the rows that differ are written
@@ -6,20 +6,19 @@
 //!
 //! | module | what it does |
 //! | --- | --- |
-//! | `rows` | It has the rows of both tables as values. |
-//! | `authority` | It says whose word counts at each index. |
-//! | `merge`, with `periods`, `turns` and `causes` | It merges the rows of one job, under the law of the parts. |
-//! | `store`, with `guilty_entries` | It reads and writes the tables. |
+//! | `authority` | It says whether the run or the ledger decides at each index. |
+//! | `rows` | It reduces a row to the period in which something was wrong. |
+//! | `merge`, with `periods`, `turns` and `causes` | It merges the rows of one job, and reads and writes nothing. |
+//! | `dates` | It gives the merged rows their terms and times. |
 //! | `complete` | It gives a run's faults what only the ledger knows. |
 
 mod authority;
 mod causes;
 mod complete;
-mod guilty_entries;
+mod dates;
 mod merge;
 mod periods;
 mod rows;
-mod store;
 #[cfg(test)]
 mod tests;
 mod turns;
@@ -28,23 +27,26 @@ use std::collections::BTreeMap;
 
 use rusqlite::{Connection, Result};
 
-pub(super) use self::authority::{Authority, Side, SideRange};
-pub(super) use self::complete::complete;
-pub(super) use self::merge::JobRows;
-pub(super) use self::rows::{FaultRow, FindingRow, stored_fault_time};
-use self::store::TableChanges;
-pub(super) use self::store::complete_fault;
-use super::job_ids::JobIds;
+use super::store;
+use super::store::fault::FaultRow;
+use super::store::finding::FindingRow;
+use super::store::job_ids::JobIds;
+use super::store::row_changes::TableChanges;
 use crate::audit::fault::job_of;
 use crate::audit::fault::negative::NegativeChildren;
 use crate::audit::fault::origin::OlderCopies;
 use crate::audit::{Audited, ChangedFindings};
 use crate::types::{Index, JobKey};
 
+pub(super) use self::authority::{Authority, Side, SideRange};
+pub(super) use self::complete::complete;
+pub(super) use self::merge::JobRows;
+
 /// The faults and findings for one commit.
 pub(crate) struct FindingBatch<'b> {
     /// The faults gain what only the ledger knows.
     pub audited: &'b mut Audited,
+    /// The children that took counts below zero.
     pub children: &'b NegativeChildren,
     /// These copies give a fault its beginning if the ledger does not know it.
     pub older: Option<&'b mut OlderCopies>,
@@ -63,6 +65,7 @@ impl<'b> FindingBatch<'b> {
         }
     }
 
+    /// Returns a batch with all findings of a run.
     pub fn whole(audited: &'b mut Audited, children: &'b NegativeChildren) -> Self {
         FindingBatch { audited, children, older: None, complete_from: Index(0), changed: None }
     }
@@ -71,6 +74,7 @@ impl<'b> FindingBatch<'b> {
 /// What a run has seen, apart from its findings.
 pub(super) struct MergeScope<'s> {
     pub authority: Authority,
+    /// This says whether the run or the ledger decides at each index.
     /// The ledger's rows that had ended before this index stay as they are.
     pub first: Index,
     /// The run's findings about single entries are saved from this index on.
@@ -81,6 +85,7 @@ pub(super) struct MergeScope<'s> {
 
 /// The rows about the counts of one job, or those that are not about counts.
 pub(super) struct MergedJob {
+    /// This is `None` for the findings that are not about counts.
     pub job: Option<JobKey>,
     /// The ledger's rows, followed by the run's.
     pub sources: JobRows,
@@ -92,8 +97,8 @@ pub(super) struct MergedJob {
 impl MergedJob {
     /// Returns the stored faults that turn out not to have begun when the ledger said.
     pub fn refuted_faults(&self) -> impl Iterator<Item = &FaultRow> {
-        let stands = |stored: &FaultRow| self.merged.faults.iter().any(|fault| fault.contains(stored.since.at.index));
-        self.sources.faults.iter().filter(move |fault| fault.id.is_some() && !stands(fault))
+        let is_confirmed = |stored: &FaultRow| self.merged.faults.iter().any(|fault| fault.contains(stored.start()));
+        self.sources.faults.iter().filter(move |fault| fault.id.is_some() && !is_confirmed(fault))
     }
 }
 
@@ -104,7 +109,8 @@ pub(super) fn merge(
     jobs: &JobIds,
     scope: &MergeScope<'_>,
 ) -> Result<Vec<MergedJob>> {
-    let JobRows { mut faults, mut findings } = store::read(conn, scope.first, jobs)?;
+    let mut findings = store::finding::reaching(conn, scope.first, jobs)?;
+    let mut faults = store::fault::reaching(conn, scope.first, jobs)?;
     faults.extend(batch.audited.faults.iter().map(FaultRow::found));
     for finding in batch.audited.all_findings() {
         if finding.until.is_some() || finding.at.index >= scope.first_new {
@@ -132,12 +138,12 @@ pub(super) fn write(conn: &Connection, jobs: &mut [MergedJob], scope: &MergeScop
     let mut faults = TableChanges::default();
     let mut findings = TableChanges::default();
     for job in jobs {
-        store::add_dates(conn, &mut job.merged)?;
+        dates::add(conn, &mut job.merged)?;
         job.has_changed = faults.add(&job.sources.faults, &job.merged.faults);
         if let Some(key) = &job.job
-            && (job.has_changed || guilty_entries::has_unlisted(&job.merged.faults))
+            && (job.has_changed || store::guilty_entry::has_unlisted(&job.merged.faults))
         {
-            guilty_entries::write(conn, key, &job.merged.faults, scope.first)?;
+            store::guilty_entry::replace(conn, key, &job.merged.faults, scope.first)?;
         }
         job.has_changed |= findings.add(&job.sources.findings, &job.merged.findings);
     }

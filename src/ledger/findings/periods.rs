@@ -1,4 +1,4 @@
-//! Merges the periods in which a run and the ledger have seen the same thing wrong.
+//! Merges the periods in which a run and the ledger have seen the same *symptom*, which is a fault or one wrong counter.
 //!
 //! A period claims more than anybody has seen, because it is taken to go on across a gap. So each period is first reduced
 //! to what it proves: the indexes at which the symptom was *seen*, and those at which it had *ended* or was *absent*. A
@@ -9,11 +9,14 @@
 use super::authority::{Authority, Side};
 use crate::types::Index;
 
+/// One row's account of when the symptom was there.
 pub(super) struct Period {
+    /// This says whether the ledger or the run gives this account.
     pub side: Side,
     pub start: Index,
     /// An earlier index at which the symptom is known to have been absent.
     pub absent_at: Option<Index>,
+    /// This is `None` while the symptom lasts.
     pub end: Option<PeriodEnd>,
     /// Further indexes without a state at which the symptom is known to have been there.
     pub seen_at: Vec<Index>,
@@ -30,7 +33,9 @@ pub(super) struct PeriodEnd {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum PeriodEndKind {
+    /// The entry at this index ended the symptom.
     Exact,
+    /// The state at this index lacks the symptom, which may have ended earlier.
     AtTheLatest,
     /// The entry replaced the count, and no later state showed the result.
     UnknownResult,
@@ -47,6 +52,7 @@ pub(super) struct Sighting {
     pub last: Index,
 }
 
+/// One unbroken time with the symptom, according to all accounts together.
 pub(super) struct MergedPeriod {
     pub start: Index,
     pub end: Option<Index>,
@@ -54,7 +60,7 @@ pub(super) struct MergedPeriod {
     pub ended_with: Option<PeriodNumber>,
     /// The sightings are in order of their first index.
     pub sightings: Vec<Sighting>,
-    /// The periods that overlap this one, and no earlier one.
+    /// The periods that overlap this one, and no earlier merged period. It inherits their IDs.
     pub predecessors: Vec<PeriodNumber>,
     /// The periods that began in this one, and were seen only in it.
     pub contained: Vec<PeriodNumber>,
@@ -83,12 +89,15 @@ impl MergedPeriod {
     }
 }
 
-/// At one index, an end comes before a sighting, because a snapshot can end one period and begin the next. An absence
-/// comes last, so that it never outweighs a sighting.
+/// What is proven at one index. The variants are in the order in which they apply there. An end comes before a sighting,
+/// because a snapshot can end one period and begin the next. An absence comes last, so that it never outweighs a sighting.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Proof {
+    /// This period says that it has ended.
     Ended(PeriodEndKind, PeriodNumber),
+    /// This period has seen the symptom from here up to the given index.
     SeenThrough(Index, PeriodNumber),
+    /// The symptom is not there, unless a sighting covers this index.
     Absent,
 }
 
@@ -99,14 +108,20 @@ impl Period {
 
     fn add_proofs(&self, number: PeriodNumber, authority: &Authority, proofs: &mut Vec<(Index, Proof)>) {
         let last = self.end.map_or(Index(u64::MAX), |end| end.index.prev().max(self.start));
+        // The period proves the symptom in every state for which its side decides.
         for range in authority.states_from(self.start).iter().take_while(|range| *range.indexes.start() <= last) {
             if range.side == self.side {
                 let first = self.start.max(*range.indexes.start());
                 proofs.push((first, Proof::SeenThrough(last.min(*range.indexes.end()), number)));
             }
         }
-        let has_exact_end = self.end.is_some_and(|end| end.kind == PeriodEndKind::Exact);
-        for index in self.seen_at.iter().copied().chain([self.start]).chain(has_exact_end.then_some(last)) {
+        // Where no side has a state, it proves the symptom only at single indexes.
+        let mut single_indexes = self.seen_at.clone();
+        single_indexes.push(self.start);
+        if self.end.is_some_and(|end| end.kind == PeriodEndKind::Exact) {
+            single_indexes.push(last);
+        }
+        for index in single_indexes {
             if authority.side_at(index).is_none() && !authority.overrules(self.side, index) {
                 proofs.push((index, Proof::SeenThrough(index, number)));
             }
@@ -131,6 +146,7 @@ impl Period {
         }
     }
 
+    /// Returns true if the other side has replayed the ending entry, or has a later state that shows its result.
     fn is_end_outdated(&self, end: PeriodEnd, authority: &Authority) -> bool {
         let has_later_state = || authority.states_from(end.index).iter().any(|range| range.side != self.side);
         authority.overrules_entry(self.side, end.index)
@@ -140,6 +156,7 @@ impl Period {
 
 /// Returns the merged periods in order. `absences` are further indexes at which the symptom is known to have been absent.
 pub(super) fn merge(periods: &[Period], absences: &[Index], authority: &Authority) -> Vec<MergedPeriod> {
+    // Each range of states begins with an absence. If the symptom is there, a sighting at that index outweighs it.
     let states = authority.states.iter().map(|range| *range.indexes.start());
     let mut proofs: Vec<_> = states.chain(absences.iter().copied()).map(|index| (index, Proof::Absent)).collect();
     for (number, period) in periods.iter().enumerate() {
@@ -148,7 +165,7 @@ pub(super) fn merge(periods: &[Period], absences: &[Index], authority: &Authorit
     proofs.sort();
     let mut merged = follow_proofs(proofs);
     for (number, period) in periods.iter().enumerate() {
-        let position = merged.partition_point(|one| one.end.is_some_and(|end| end <= period.start));
+        let position = merged.partition_point(|candidate| candidate.end.is_some_and(|end| end <= period.start));
         if let Some(successor) = merged.get_mut(position)
             && (successor.contains(period.start) || period.contains(successor.start))
         {
@@ -159,6 +176,7 @@ pub(super) fn merge(periods: &[Period], absences: &[Index], authority: &Authorit
     merged
 }
 
+/// Goes through the sorted proofs. A sighting opens a period or prolongs it, and a proof past all sightings ends it.
 fn follow_proofs(proofs: Vec<(Index, Proof)>) -> Vec<MergedPeriod> {
     let mut merged: Vec<MergedPeriod> = Vec::new();
     let mut seen_through = Index(0);
@@ -217,20 +235,21 @@ impl MergedPeriod {
 /// Takes the numbers of the period that was seen last. Known numbers beat unknown ones, but only if they are as recent.
 fn choose_latest_numbers(merged: &mut [MergedPeriod], periods: &[Period], latest: &[Side]) {
     let mut is_seen_later = vec![false; periods.len()];
-    for one in merged.iter_mut().rev() {
-        one.last_seen = seen_last(one, periods, latest);
-        if periods.get(one.last_seen).is_some_and(|period| !period.has_numbers) {
-            let known = one.find_member(periods, |period| period.has_numbers && period.ends_with(one, latest));
-            one.last_seen = known.unwrap_or(one.last_seen);
+    for current in merged.iter_mut().rev() {
+        current.last_seen = seen_last(current, periods, latest);
+        if periods.get(current.last_seen).is_some_and(|period| !period.has_numbers) {
+            let with_numbers =
+                current.find_member(periods, |period| period.has_numbers && period.ends_with(current, latest));
+            current.last_seen = with_numbers.unwrap_or(current.last_seen);
         }
-        one.has_later_numbers = is_seen_later.get(one.last_seen) == Some(&true);
-        for sighting in &one.sightings {
+        current.has_later_numbers = is_seen_later.get(current.last_seen) == Some(&true);
+        for sighting in &current.sightings {
             let (Some(period), Some(is_seen)) = (periods.get(sighting.period), is_seen_later.get_mut(sighting.period))
             else {
                 continue;
             };
-            if !*is_seen && period.start >= one.start {
-                one.contained.push(sighting.period);
+            if !*is_seen && period.start >= current.start {
+                current.contained.push(sighting.period);
             }
             *is_seen = true;
         }
@@ -275,7 +294,10 @@ mod tests {
         let states = states.iter().map(|&(side, first, last)| SideRange { side, indexes: Index(first)..=Index(last) });
         let authority =
             Authority { states: states.collect(), withdrawn: Vec::new(), latest: &[Ledger], last: Index(END) };
-        merge(periods, &[], &authority).iter().map(|one| (one.start.0, one.end.map_or(END, |end| end.0))).collect()
+        merge(periods, &[], &authority)
+            .iter()
+            .map(|merged| (merged.start.0, merged.end.map_or(END, |end| end.0)))
+            .collect()
     }
 
     #[test]

@@ -11,9 +11,11 @@ use std::collections::BTreeMap;
 
 use super::Side::{Ledger, Run};
 use super::merge::merge;
-use super::{Authority, FaultRow, FindingRow, JobRows, Side, SideRange};
+use super::{Authority, JobRows, Side, SideRange};
 use crate::audit::fault::{DatedEntry, FaultCause, WrongCount};
 use crate::audit::finding::{Cause, Finding, FindingKind, Rule, Until};
+use crate::ledger::store::fault::FaultRow;
+use crate::ledger::store::finding::FindingRow;
 use crate::replay::clock::EntryRef;
 use crate::types::{Index, JobKey, Term};
 

@@ -1,4 +1,4 @@
-//! Finds the gaps across which a job's counts are wrong in another way than before.
+//! Finds the *turns* of a job's faults. A turn is a gap across which the counts are wrong in another way than before.
 //!
 //! A count that is wrong on both sides of a gap is taken for one fault. But whatever made it too low cannot explain why it
 //! is now too high, or why another counter is wrong in its place. A new fault then begins after the gap.
@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::authority::Side;
 use super::merge::FindingSubject;
 use super::periods::{MergedPeriod, Period, Sighting};
-use super::rows::{FindingRow, MergedRow};
 use crate::audit::finding::{Counter, Finding, FindingKind};
+use crate::ledger::store::finding::FindingRow;
 use crate::types::Index;
 
 /// For each wrong counter, the signs that its error is known to have had.
@@ -19,19 +19,22 @@ type ErrorSigns = BTreeMap<FindingSubject, BTreeSet<i64>>;
 pub(super) fn find(merged: &[MergedPeriod], periods: &[Period], findings: &[FindingRow]) -> Vec<Index> {
     let mut turns = Vec::new();
     for fault in merged {
-        let Some((mut last, later)) = fault.sightings.split_first() else { continue };
+        let Some((mut earlier, later)) = fault.sightings.split_first() else { continue };
         for next in later {
-            if last.last.next() < next.first && has_turned(last, next, periods, findings) {
+            let has_gap = earlier.last.next() < next.first;
+            if has_gap && has_turned(earlier, next, periods, findings) {
                 turns.push(next.first.prev());
             }
-            if next.last >= last.last {
-                last = next;
+            if next.last >= earlier.last {
+                earlier = next;
             }
         }
     }
     turns
 }
 
+/// Compares the two sightings around a gap. It returns true if no counter is wrong in both, or if one is too high in one
+/// and too low in the other.
 fn has_turned(last: &Sighting, next: &Sighting, periods: &[Period], findings: &[FindingRow]) -> bool {
     let (Some(earlier), Some(later)) = (periods.get(last.period), periods.get(next.period)) else { return false };
     if last.period == next.period {
@@ -56,7 +59,8 @@ fn holds_at(finding: &Finding, index: Index) -> bool {
     finding.at.index <= index && finding.end().is_none_or(|end| index < end)
 }
 
-/// Dead is left out, because garbage collection changes its error.
+/// Returns the signs of the errors in the chosen drifts of one side. Dead is left out, because garbage collection changes
+/// its error.
 fn error_signs(findings: &[FindingRow], side: Side, is_chosen: impl Fn(&Finding) -> bool) -> ErrorSigns {
     let mut signs = ErrorSigns::new();
     for finding in findings.iter().filter(|row| row.side() == side).map(|row| &row.finding) {

@@ -11,8 +11,8 @@ use std::io;
 
 use rusqlite::{Connection, Result};
 
-use super::schema::{self, Definition, Schema, SchemaTable};
-use super::sql::CachedQueries;
+use super::store::schema::{self, Definition, Schema, SchemaTable};
+use super::store::sql::CachedQueries;
 use super::{LedgerProblem, SCHEMA_VERSION};
 use rows::OlderTable;
 

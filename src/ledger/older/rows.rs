@@ -6,7 +6,7 @@
 use rusqlite::{Connection, Result};
 
 use super::{WITH_EVENTS, WITH_FACTS, WITH_SOURCES};
-use crate::ledger::schema::{self, SchemaColumn, SchemaTable};
+use crate::ledger::store::schema::{self, SchemaColumn, SchemaTable};
 use crate::ledger::unrecorded::Unrecorded;
 
 /// The value of a column in rows that were stored without it.
@@ -69,7 +69,7 @@ pub(super) struct TodaysRows {
 }
 
 impl<'t> OlderTable<'t> {
-    /// `None` if the file's table serves as it is.
+    /// Returns `None` if the file's table serves as it is.
     pub fn find(conn: &Connection, version: i64, today: &'t SchemaTable) -> Result<Option<Self>> {
         let name = &today.definition.name;
         let stored = schema::columns(conn, name)?;
@@ -87,10 +87,13 @@ impl<'t> OlderTable<'t> {
         self.derived.is_some_and(|table| table.is_slow)
     }
 
-    /// A stored column that no release created. Only schema 4 had columns that today's lacks.
+    /// Returns a stored column that no release created. Only schema 4 had columns that today's lacks.
     pub fn unknown_column(&self) -> Option<&str> {
+        if self.version < WITH_EVENTS {
+            return None;
+        }
         let is_unknown = |name: &&str| self.today.columns.iter().all(|column| column.name != *name);
-        self.stored.iter().map(|column| &*column.name).find(is_unknown).filter(|_| self.version >= WITH_EVENTS)
+        self.stored.iter().map(|column| &*column.name).find(is_unknown)
     }
 
     /// `stored` is the name by which queries refer to the table in the file. Returns `None` if there are no rows.

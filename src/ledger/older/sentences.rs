@@ -6,17 +6,18 @@ use rusqlite::{Connection, Result};
 
 use crate::cluster::acts::released::{self, ReleasedEvent};
 use crate::cluster::acts::{Scope, Target};
-use crate::ledger::act_row;
+use crate::ledger::store;
 
 pub(super) fn register(conn: &Connection) -> Result<()> {
     let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_DETERMINISTIC;
-    conn.create_scalar_function("object_kind_of", 4, flags, |call| Ok(act_row::kind_name(target(call)?.kind)))?;
+    conn.create_scalar_function("object_kind_of", 4, flags, |call| Ok(store::name::kind_name(target(call)?.kind)))?;
     conn.create_scalar_function("object_name_of", 4, flags, |call| {
-        Ok(Some(target(call)?.name).filter(|name| !name.is_empty()))
+        let name = target(call)?.name;
+        Ok((!name.is_empty()).then_some(name))
     })?;
     conn.create_scalar_function("sender_kind_of", 2, flags, |call| {
         let [done_by, accessor] = texts(call)?;
-        Ok(act_row::sender_kind(&released::sender(&done_by, &accessor)))
+        Ok(store::event::sender_kind(&released::sender(&done_by, &accessor)))
     })
 }
 
@@ -25,7 +26,7 @@ fn target(call: &Context<'_>) -> Result<Target> {
     Ok(ReleasedEvent::new(Target { job, object, ..Target::default() }, kind, text, Scope::Job).target)
 }
 
-/// The arguments of a call, with an empty text for NULL.
+/// Returns the arguments of a call, with an empty text for NULL.
 fn texts<const N: usize>(call: &Context<'_>) -> Result<[String; N]> {
     let mut texts = [const { String::new() }; N];
     for (position, text) in texts.iter_mut().enumerate() {

@@ -1,35 +1,35 @@
-//! Bounds the times of the problems that touch a gap.
+//! Bounds the times of the problems that touch a gap. Here, a gap is any range between two states that no run has
+//! replayed. A problem that the later state lacks ended somewhere in it, or has gone on unseen.
 //!
 //! The reader does this, so it holds for the ledgers of every release, and follows a gap that a later run fills in part.
 
 use std::collections::HashMap;
 
-use rusqlite::{Connection, Result as Sqlite, params};
+use rusqlite::{Connection, Result as Sqlite};
 
-use super::health::{self, HealthObject};
-use super::problems::mark;
+use super::health;
 use crate::doctor::{EndEvidence, Mark, Problem, ProblemKey, ProblemObject, StateGap};
-use crate::ledger::revisions;
-use crate::ledger::sql::{CachedQueries, index, int};
+use crate::ledger::store::health::HealthObject;
+use crate::ledger::store::job_row::JobValues;
+use crate::ledger::store::{self, NEVER};
 use crate::replay::clock::{EntryRef, EntryTime, TimeSource};
-use crate::types::Index;
+use crate::types::{Index, JobKey};
 
 /// The gaps are in order.
 pub(super) struct StateGaps(Vec<StateGap>);
 
 impl StateGaps {
     pub fn read(conn: &Connection) -> Sqlite<Self> {
-        let snapshots = conn.rows("SELECT idx FROM snapshot WHERE role = 'gap' ORDER BY idx", [], |row| row.get(0))?;
         let mut gaps = Vec::new();
-        for idx in snapshots {
-            let last_known = mark(conn, state_before(conn, index(idx))?)?;
-            let mut snapshot = mark(conn, index(idx))?;
-            if snapshot.time <= last_known.time {
-                let sql = "SELECT coalesce((SELECT appended_at FROM entry WHERE idx >= ?1 ORDER BY idx LIMIT 1),
-                                           (SELECT time FROM entry_time WHERE idx >= ?1 ORDER BY idx LIMIT 1))";
-                snapshot.time = conn.value::<String>(sql, [idx])?.and_then(|time| time.parse().ok());
+        for index in store::states::snapshots_after_gaps(conn)? {
+            let last_known = store::times::mark(conn, store::states::before(conn, index)?)?;
+            let mut snapshot = store::times::mark(conn, index)?;
+            if !has_later_time(snapshot, last_known) {
+                snapshot.time = store::times::first_in(conn, index..=NEVER)?;
             }
-            gaps.extend((last_known.index < snapshot.index).then_some(StateGap { last_known, snapshot }));
+            if last_known.index < snapshot.index {
+                gaps.push(StateGap { last_known, snapshot });
+            }
         }
         Ok(StateGaps(gaps))
     }
@@ -39,7 +39,7 @@ impl StateGaps {
         if state.is_state()
             && let Some(gap) = StateGap::ending_at(&self.0, state.index)
             && let Some(time) = gap.snapshot.time
-            && state.time.is_none_or(|own| own.time < time)
+            && state.time.is_none_or(|stored| stored.time < time)
         {
             state.time = Some(EntryTime { time, time_from: Some(TimeSource::Snapshot) });
         }
@@ -61,12 +61,17 @@ impl StateGaps {
         Ok(None)
     }
 
-    /// Only the entries up to `now` count as evidence that the problem ended.
+    /// Corrects the times of a problem by the gaps, and says whether it may have outlasted one. Only the entries up to `now`
+    /// count as evidence that it ended.
     pub fn bound(&self, conn: &Connection, problem: &mut Problem, others: &OpenTimes, now: Index) -> Sqlite<()> {
         StateGap::correct_times(&self.0, problem);
         let Some(gap) = self.gap_with_end(conn, problem)? else { return Ok(()) };
-        let before = revisions::of(conn, problem, gap.last_known.index)?;
-        problem.links.lowest = before.and_then(|before| before.links.lowest).or(problem.links.lowest.take());
+        // The lowest count is the one that was known before the gap.
+        if let Some(before) = store::problem_revision::described_at(conn, problem, gap.last_known.index)?
+            && before.links.lowest.is_some()
+        {
+            problem.links.lowest = before.links.lowest;
+        }
         let recovered = recovery(conn, problem, gap.last_known.index)?;
         gap.bound_end(problem, recovered);
         let next_gap = self.0.get(self.0.partition_point(|next| next.snapshot.index <= gap.snapshot.index));
@@ -77,6 +82,11 @@ impl StateGaps {
     }
 }
 
+/// Returns true if `later` has a time, and `earlier` has none or an earlier one.
+fn has_later_time(later: Mark, earlier: Mark) -> bool {
+    later.time.is_some_and(|time| earlier.time.is_none_or(|earlier| earlier < time))
+}
+
 /// The entries during which each stored problem was open.
 #[derive(Default)]
 pub(super) struct OpenTimes(HashMap<ProblemKey, Vec<OpenTime>>);
@@ -84,6 +94,7 @@ pub(super) struct OpenTimes(HashMap<ProblemKey, Vec<OpenTime>>);
 struct OpenTime {
     id: String,
     since: Index,
+    /// This is the largest index while the problem is open.
     closed: Index,
     /// The entry by which this problem and all earlier ones with its key had been closed.
     all_closed: Index,
@@ -107,6 +118,7 @@ impl OpenTimes {
     }
 }
 
+/// Collects what the ledger shows of a problem's object from the snapshot after a gap up to the entry `seen_through`.
 fn end_evidence(
     conn: &Connection,
     problem: &Problem,
@@ -114,20 +126,19 @@ fn end_evidence(
     gap: StateGap,
     seen_through: Index,
 ) -> Sqlite<EndEvidence> {
-    let snapshot = int(gap.snapshot.index.0);
     let mut status = None;
     let mut unchanged_until = gap.snapshot;
     if let Some(object) = health_object(problem) {
-        status = health::recorded(conn, &object, snapshot)?;
-        let last = health::next_change(conn, &object, gap.snapshot.index, seen_through)?.unwrap_or(seen_through);
-        unchanged_until = gap.snapshot.max_by_entry(mark(conn, last)?);
+        status = health::recorded(conn, &object, gap.snapshot.index)?;
+        let last = store::health::next_change(conn, &object, gap.snapshot.index, seen_through)?.unwrap_or(seen_through);
+        unchanged_until = gap.snapshot.max_by_entry(store::times::mark(conn, last)?);
     }
     let before = job_at(conn, problem, gap.last_known.index)?;
     let after = job_at(conn, problem, gap.snapshot.index)?;
     Ok(EndEvidence {
         status,
         unchanged_until,
-        is_long_running: before.is_some_and(|job| job.is_long_running),
+        is_long_running: before.as_ref().is_some_and(is_long_running),
         has_new_version: before.zip(after).is_some_and(|(before, after)| before.version != after.version),
         has_similar_problem: others.has_other(problem, gap.snapshot.index),
     })
@@ -142,40 +153,25 @@ fn health_object(problem: &Problem) -> Option<HealthObject<'_>> {
     Some(HealthObject { kind, namespace: problem.namespace.as_deref().unwrap_or_default(), id: id.into() })
 }
 
-#[derive(Clone, Copy)]
-struct RecordedJob {
-    version: i64,
-    is_long_running: bool,
+fn is_long_running(job: &JobValues) -> bool {
+    job.kind.as_ref().is_some_and(|kind| matches!(kind.as_str(), "service" | "system"))
 }
 
 /// Returns the problem's job as it last existed by the entry `at`.
-fn job_at(conn: &Connection, problem: &Problem, at: Index) -> Sqlite<Option<RecordedJob>> {
-    if problem.object_kind != ProblemObject::Job {
-        return Ok(None);
+fn job_at(conn: &Connection, problem: &Problem, at: Index) -> Sqlite<Option<JobValues>> {
+    match job_key(problem) {
+        Some(job) if problem.object_kind == ProblemObject::Job => store::job_row::last_replayed(conn, &job, at),
+        _ => Ok(None),
     }
-    let sql = "SELECT version, type IN ('service', 'system') FROM job_row
-                WHERE namespace = ? AND job = ? AND idx <= ? AND version NOT NULL AND type NOT NULL
-                ORDER BY idx DESC, id DESC LIMIT 1";
-    let mut rows = conn.rows(sql, params![problem.namespace, problem.object, int(at.0)], |row| {
-        Ok(RecordedJob { version: row.get(0)?, is_long_running: row.get(1)? })
-    })?;
-    Ok(rows.pop())
-}
-
-/// Returns the last entry up to `at` that was replayed, or else the last snapshot before `at`, whichever is later.
-pub(in crate::ledger) fn state_before(conn: &Connection, at: Index) -> Sqlite<Index> {
-    let sql =
-        "SELECT coalesce((SELECT max(idx) FROM entry WHERE idx > state AND idx <= ?1 AND outcome != 'unknown'), state)
-                 FROM (SELECT coalesce(max(idx), 0) AS state FROM snapshot WHERE idx < ?1)";
-    Ok(conn.find_index(sql, [int(at.0)])?.unwrap_or(at))
 }
 
 /// Returns the moment since which the problem's job had lacked nothing by the entry `at`.
 fn recovery(conn: &Connection, problem: &Problem, at: Index) -> Sqlite<Option<Mark>> {
-    let sql = "WITH own AS (SELECT idx, working, wanted FROM health
-                             WHERE idx BETWEEN ? AND ? AND object_kind = 'job' AND namespace = ? AND object = ?)
-               SELECT min(idx) FROM own
-                WHERE working >= wanted AND idx > (SELECT coalesce(max(idx), 0) FROM own WHERE working < wanted)";
-    let idx = conn.value(sql, params![int(problem.since.index.0), int(at.0), problem.namespace, problem.object])?;
-    idx.map(|idx| mark(conn, index(idx))).transpose()
+    let Some(job) = job_key(problem) else { return Ok(None) };
+    let since = store::health::whole_since(conn, &job, problem.since.index, at)?;
+    since.map(|index| store::times::mark(conn, index)).transpose()
+}
+
+fn job_key(problem: &Problem) -> Option<JobKey> {
+    Some(JobKey::new(problem.namespace.as_deref()?, &*problem.object))
 }

@@ -1,4 +1,4 @@
-//! What the acts in a ledger show of a job or a node, for the entries whose health an older schema did not record.
+//! Derives the status of a job or a node from its acts, for the entries whose health an older schema did not record.
 //!
 //! They show who stopped, purged or scaled a job. They do not show what ran, so they never show that a job is healthy.
 
@@ -15,6 +15,7 @@ use crate::replay::range::{LogMoment, Range};
 use crate::types::{Index, JobKey};
 
 impl LedgerFile {
+    /// Returns `None` if the subject has no act up to the entry `at`.
     pub(super) fn status_by_acts(&self, subject: &Subject, at: Index) -> Result<Option<HealthStatus>, Error> {
         let wanted = Wanted { subject: Some(subject.clone()), ..Wanted::default() };
         let span = self.event_span(&Range { since: None, until: Some(LogMoment::AtMost(at.0)) }, ())?;
@@ -24,16 +25,19 @@ impl LedgerFile {
             Ok(())
         })?;
         acts.retain(|act| act.effect != Effect::Nothing && act.validity <= ActValidity::Unproven);
-        let (idle, start) = match subject {
-            Subject::Job(job) => idle_status_or_start(job, &acts),
-            _ => (
-                None,
-                acts.iter().rfind(|act| matches!(act.action, Action::Node(_, NodeAction::Joined | NodeAction::Back))),
-            ),
+        if acts.is_empty() {
+            return Ok(None);
+        }
+        let start = match subject {
+            Subject::Job(job) => match job_activity(job, &acts) {
+                JobActivity::Idle(status) => return Ok(Some(status)),
+                JobActivity::Active { start } => start,
+            },
+            _ => acts.iter().rfind(|act| matches!(act.action, Action::Node(_, NodeAction::Joined | NodeAction::Back))),
         };
         let examined = self.first_examined()?;
         let since = start.map(mark).filter(|start| start.index > examined.index).unwrap_or(examined.as_upper_bound());
-        Ok(idle.or((!acts.is_empty()).then_some(HealthStatus::Unrecorded { since })))
+        Ok(Some(HealthStatus::Unrecorded { since }))
     }
 }
 
@@ -41,9 +45,15 @@ fn mark(act: &Act) -> Mark {
     Mark { index: act.at.index, time: act.at.time.map(|at| at.time), or_earlier: false }
 }
 
-/// Returns the job's status if it runs nothing, and otherwise the act that last started it. The acts show that every
-/// count is 0 only if they include the registration.
-fn idle_status_or_start<'a>(job: &JobKey, acts: &'a [Act]) -> (Option<HealthStatus>, Option<&'a Act>) {
+enum JobActivity<'a> {
+    /// The job runs nothing.
+    Idle(HealthStatus),
+    /// The job wants allocations. `start` is the act that last started it.
+    Active { start: Option<&'a Act> },
+}
+
+/// Follows a job through its acts. They show that every count is 0 only if they include the registration.
+fn job_activity<'a>(job: &JobKey, acts: &'a [Act]) -> JobActivity<'a> {
     let mut idle = None::<HealthStatus>;
     let mut start = None;
     let mut counts = None;
@@ -73,17 +83,23 @@ fn idle_status_or_start<'a>(job: &JobKey, acts: &'a [Act]) -> (Option<HealthStat
             | JobAction::Changed(..)
             | JobAction::Version { .. }
             | JobAction::Restored { .. } => {
-                start = start.filter(|_| idle.take().is_none()).or(Some(act));
-                idle = None;
+                let was_idle = idle.take().is_some();
+                if was_idle || start.is_none() {
+                    start = Some(act);
+                }
                 continue;
             }
             _ => continue,
         };
-        let by = Some(&act.sender).filter(|sender| !matches!(sender, Sender::Unnamed | Sender::Server));
-        let own = HealthStatus::idle(reason, Some(IdleAct { at: mark(act), by: by.map(ToString::to_string) }));
-        idle = Some(idle.iter().fold(own, |own, earlier| own.after(earlier, true)));
+        let has_sender = !matches!(act.sender, Sender::Unnamed | Sender::Server);
+        let status =
+            HealthStatus::idle(reason, Some(IdleAct { at: mark(act), by: has_sender.then(|| act.sender.to_string()) }));
+        idle = Some(match &idle {
+            Some(earlier) => status.after(earlier, true),
+            None => status,
+        });
     }
-    (idle, start)
+    idle.map_or(JobActivity::Active { start }, JobActivity::Idle)
 }
 
 /// The count of each group.
@@ -93,7 +109,7 @@ fn is_zero(counts: Option<&GroupCounts>) -> bool {
     counts.is_some_and(|counts| !counts.is_empty() && counts.values().all(|count| *count == 0))
 }
 
-/// `counts` is `None` while it is unknown.
+/// Applies an action to the counts of a job, which are `None` while they are unknown.
 fn follow_counts(counts: &mut Option<GroupCounts>, action: &JobAction) {
     match action {
         JobAction::Registered(groups) | JobAction::RegisteredOrUpdated(groups) | JobAction::ScaledTo(groups) => {
@@ -114,6 +130,7 @@ fn follow_counts(counts: &mut Option<GroupCounts>, action: &JobAction) {
     }
 }
 
+/// Returns true if the changes set at least one count, and set each to 0.
 fn is_scaling_to_zero(changes: &[JobChange]) -> bool {
     let counts =
         changes.iter().filter_map(|change| if let JobChange::Count { to, .. } = change { Some(*to) } else { None });

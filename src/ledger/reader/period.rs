@@ -1,15 +1,12 @@
-//! The time that a range of a ledger stands for, and the parts of it in which the health of jobs was recorded.
+//! Finds the time that a range of a ledger stands for, and the parts of it in which the health of jobs was recorded.
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::SignedDuration;
 use rusqlite::{Connection, Result as Sqlite};
 
-use super::gaps::state_before;
-use super::problems::mark;
 use super::{LedgerFile, LedgerSpan};
 use crate::doctor::Mark;
-use crate::ledger::LedgerError;
-use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::unrecorded::Unrecorded;
+use crate::ledger::{LedgerError, store};
 use crate::types::Index;
 
 #[derive(Debug)]
@@ -40,7 +37,8 @@ impl LedgerFile {
             let since = before.and_then(|before| before.checked_add(SignedDuration::from_nanos(1)).ok());
             first.time = since.or(first.time);
             // A range can end with a snapshot whose entry the ledger lacks.
-            last.time = until.or(mark(conn, to)?.time.max(last.time));
+            let time_of_end = [store::times::mark(conn, to)?.time, last.time].into_iter().flatten().max();
+            last.time = until.or(time_of_end);
             let unrecorded = Unrecorded::Health.through(conn)?;
             let mut ranges = ranges(conn, unrecorded, self.last)?;
             ranges.retain(|range| range.first.index <= to);
@@ -50,19 +48,19 @@ impl LedgerFile {
     }
 }
 
+/// Returns the unbroken ranges up to the index `end`. They leave out the entries up to `unrecorded`, which have no health.
 fn ranges(conn: &Connection, unrecorded: Option<Index>, end: Index) -> Sqlite<Vec<RecordedRange>> {
-    let Some(base) = conn.value::<i64>("SELECT min(idx) FROM snapshot", [])? else { return Ok(Vec::new()) };
-    let sql = "SELECT DISTINCT idx FROM snapshot WHERE role IN ('gap', 'restored') AND idx > ? AND idx <= ? ORDER BY 1";
+    let Some(base) = store::states::oldest_snapshot(conn)? else { return Ok(Vec::new()) };
     let mut unbroken = Vec::new();
-    let mut start = index(base);
-    for snapshot in conn.rows(sql, [base, int(end.0)], |row| row.get(0))? {
-        let last_known = state_before(conn, index(snapshot))?;
-        if last_known < index(snapshot) {
+    let mut start = base;
+    for snapshot in store::states::interruptions(conn, base, end)? {
+        let last_known = store::states::before(conn, snapshot)?;
+        if last_known < snapshot {
             unbroken.push(start..=last_known);
-            start = index(snapshot);
+            start = snapshot;
         }
     }
-    unbroken.push(start..=state_before(conn, end)?.max(start));
+    unbroken.push(start..=store::states::before(conn, end)?.max(start));
 
     let mut ranges = Vec::new();
     for (first, last) in unbroken.into_iter().map(std::ops::RangeInclusive::into_inner) {
@@ -76,15 +74,8 @@ fn ranges(conn: &Connection, unrecorded: Option<Index>, end: Index) -> Sqlite<Ve
 
 /// Dates the two ends by the outermost entries between them that have a time.
 fn dated(conn: &Connection, first: Index, last: Index) -> Sqlite<[Mark; 2]> {
-    let outermost = |order: &str| -> Sqlite<Option<Timestamp>> {
-        let sql = format!(
-            "SELECT appended_at, idx FROM entry WHERE idx BETWEEN ?1 AND ?2 AND appended_at NOT NULL
-             UNION ALL SELECT time, idx FROM entry_time WHERE idx BETWEEN ?1 AND ?2 ORDER BY idx {order} LIMIT 1"
-        );
-        Ok(conn.value::<String>(&sql, [int(first.0), int(last.0)])?.and_then(|time| time.parse().ok()))
-    };
     Ok([
-        Mark { index: first, time: outermost("ASC")?, or_earlier: false },
-        Mark { index: last, time: outermost("DESC")?, or_earlier: false },
+        Mark { index: first, time: store::times::first_in(conn, first..=last)?, or_earlier: false },
+        Mark { index: last, time: store::times::last_in(conn, first..=last)?, or_earlier: false },
     ])
 }

@@ -1,27 +1,22 @@
-//! The problems in a ledger.
-
-use rusqlite::types::Type;
-use rusqlite::{Connection, Result as Sqlite, Row};
+//! Reads the problems in a ledger, as they were at any entry.
 
 use super::LedgerFile;
 use super::gaps::{OpenTimes, StateGaps};
 use crate::doctor::{Mark, Problem};
-use crate::ledger::sql::{CachedQueries, index, int, stored};
 use crate::ledger::unrecorded::Unrecorded;
-use crate::ledger::{CountGap, LedgerError, LedgerSummary, RangeCoverage, revisions, summary};
+use crate::ledger::{LedgerError, LedgerSummary, RangeCoverage, store, summary};
 use crate::types::Index;
 
 impl LedgerFile {
-    /// Those that were known by the entry `until`, as they were then. One that an older schema recorded has its latest
-    /// wording.
+    /// Returns the problems that were known by the entry `until`, as they were then. One that an older schema recorded has
+    /// its latest wording.
     pub fn problems(&self, until: Index) -> Result<Vec<Problem>, LedgerError> {
-        let sql = "SELECT json FROM problem WHERE idx <= ? ORDER BY idx, id";
         let now = self.mark(until)?;
         self.read(|conn| {
-            let has_revisions = Unrecorded::Revisions.through(conn)? < Some(until) && until < self.last;
+            let has_revisions = !Unrecorded::Revisions.reaches(conn, until)? && until < self.last;
             let gaps = StateGaps::read(conn)?;
             let mut problems = Vec::new();
-            let stored = conn.rows(sql, [int(until.0)], |row| problem_at(row, 0))?;
+            let stored = store::problem::begun_by(conn, until)?;
             let mut open_times = OpenTimes::default();
             for problem in &stored {
                 open_times.add(problem);
@@ -32,8 +27,10 @@ impl LedgerFile {
                     problem.until = None;
                     problem.links.closed = None;
                     if has_revisions {
-                        let Some(then) = revisions::of(conn, &problem, until)? else { continue };
-                        problem = then.worded();
+                        let Some(earlier) = store::problem_revision::described_at(conn, &problem, until)? else {
+                            continue;
+                        };
+                        problem = earlier.worded();
                     }
                 }
                 gaps.bound(conn, &mut problem, &open_times, until)?;
@@ -44,11 +41,11 @@ impl LedgerFile {
         })
     }
 
-    /// A warning if the problems at this entry have a later wording.
+    /// Returns a warning if the problems at this entry have a later wording.
     #[doc(hidden)]
     pub fn unrecorded_revisions(&self, until: Index) -> Result<Option<String>, LedgerError> {
         self.read(|conn| {
-            if until < self.last && Unrecorded::Revisions.through(conn)? >= Some(until) {
+            if until < self.last && Unrecorded::Revisions.reaches(conn, until)? {
                 Ok(Unrecorded::Revisions.warning(conn)?)
             } else {
                 Ok(None)
@@ -56,33 +53,35 @@ impl LedgerFile {
         })
     }
 
-    /// The entry after which every problem was recorded, apart from those in gaps.
+    /// Returns the entry after which every problem was recorded, apart from those in gaps.
     #[doc(hidden)]
     pub fn first_examined(&self) -> Result<Mark, LedgerError> {
-        self.read(|conn| Ok(mark(conn, summary::first_examined(conn)?)?))
+        self.query(|conn| store::times::mark(conn, summary::first_examined(conn)?))
     }
 
     pub(crate) fn summary(&self) -> Result<LedgerSummary, LedgerError> {
         self.read(|conn| Ok(LedgerSummary::read(conn, &self.gaps)?))
     }
 
-    /// An entry with its time, if the ledger has that.
+    /// Returns an entry with its time, if the ledger has that.
     pub fn mark(&self, index: Index) -> Result<Mark, LedgerError> {
-        self.read(|conn| Ok(mark(conn, index)?))
+        self.query(|conn| store::times::mark(conn, index))
     }
 
-    /// A warning if no run has looked for problems at some of the entries from `first` to `last`. Gaps do not count.
+    /// Returns a warning if no run has looked for problems at some of the entries from `first` to `last`. The entries that
+    /// the ledger lacks do not count.
     pub fn unexamined(&self, first: Index, last: Index) -> Result<Option<String>, LedgerError> {
         self.read(|conn| {
             // A log has no problems from before its first state either.
-            let base = conn.value("SELECT min(idx) FROM snapshot", [])?.map_or(first, index);
+            let base = store::states::oldest_snapshot(conn)?.unwrap_or(first);
             let first = first.max(base.next()).min(last);
-            if Unrecorded::Problems.through(conn)? >= Some(first) {
+            if Unrecorded::Problems.reaches(conn, first)? {
                 return Ok(Unrecorded::Problems.warning(conn)?);
             }
-            for gap in CountGap::read_all(conn)?.iter().filter(|gap| gap.coverage == RangeCoverage::EntriesOnly) {
+            for gap in store::states::count_gaps(conn)?.iter().filter(|gap| gap.coverage == RangeCoverage::EntriesOnly)
+            {
                 let entry = gap.first_index.max(first);
-                if gap.entries().touches(first, last) && !conn.knows_state(entry)? {
+                if gap.entries().touches(first, last) && !store::states::is_known(conn, entry)? {
                     return Ok(Some(format!(
                         "no copy had the state at entry {entry}, so problems of that time can be missing"
                     )));
@@ -91,30 +90,4 @@ impl LedgerFile {
             Ok(None)
         })
     }
-}
-
-pub(in crate::ledger) fn mark(conn: &Connection, index: Index) -> Sqlite<Mark> {
-    let mut time = conn.value::<String>("SELECT appended_at FROM entry WHERE idx = ?", [int(index.0)])?;
-    if time.is_none() {
-        let sql = "SELECT time FROM entry_time WHERE idx <= ?1 AND EXISTS (SELECT 1 FROM entry WHERE idx = ?1)
-                    ORDER BY idx DESC LIMIT 1";
-        time = conn.value(sql, [int(index.0)])?;
-    }
-    if time.is_none() {
-        // A snapshot has a time even if the ledger lacks its entry.
-        time = conn.value("SELECT time FROM health WHERE idx = ? AND time NOT NULL", [int(index.0)])?;
-    }
-    Ok(Mark { index, time: time.and_then(|time| time.parse().ok()), or_earlier: false })
-}
-
-/// Returns the last entry or snapshot up to `entry` that [`mark`] can date. An index in a gap has no time of its own.
-pub(in crate::ledger) fn last_dated(conn: &Connection, entry: Index) -> Sqlite<Mark> {
-    let sql = "SELECT max(idx) FROM (SELECT max(idx) AS idx FROM entry WHERE idx <= ?1
-                            UNION ALL SELECT max(idx) FROM health WHERE idx <= ?1 AND time NOT NULL)";
-    mark(conn, conn.find_index(sql, [stored(entry)])?.unwrap_or(entry))
-}
-
-pub(in crate::ledger) fn problem_at(row: &Row<'_>, column: usize) -> Sqlite<Problem> {
-    let problem = serde_json::from_str(&row.get::<_, String>(column)?).map(Problem::worded);
-    problem.map_err(|error| rusqlite::Error::FromSqlConversionFailure(column, Type::Text, error.into()))
 }

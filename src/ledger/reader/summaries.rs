@@ -1,15 +1,16 @@
-//! The job restarts and shortfalls in a ledger, as they stood at one entry.
+//! Reads the job restarts and shortfalls in a ledger, as they were known at one entry. Each is a *summary* of several
+//! entries, and a history lists it in place of their acts.
 
 use std::ops::Range;
 
-use rusqlite::{Result as Sqlite, params};
+use rusqlite::Result as Sqlite;
 
 use super::LedgerFile;
 use crate::cluster::acts::{
     Act, ActSummary, Action, AllocAction, Horizon, Scope, ShortfallOutcome, ShortfallSummary, Subject,
 };
-use crate::ledger::act_row::ActRow;
-use crate::ledger::sql::int;
+use crate::ledger::store;
+use crate::ledger::store::event::ActRow;
 use crate::query::history::{Folding, Summaries};
 use crate::types::Index;
 
@@ -25,17 +26,19 @@ pub(super) struct StoredSummaries {
 }
 
 impl StoredSummaries {
+    /// Returns true if a summary stands for this act.
     pub fn sums_up(&self, act: &Act) -> bool {
         let is_step = match &act.action {
             Action::Released(event) => RESTART_STEPS.contains(&&*event.kind),
             action => matches!(action, Action::Alloc(_, AllocAction::Stopped | AllocAction::Restarted)),
         };
-        self.listed.sums_up(act) || (is_step && self.older_restarts.iter().any(|all| all.contains(&act.at.index)))
+        let is_in_older_restart = self.older_restarts.iter().any(|entries| entries.contains(&act.at.index));
+        self.listed.sums_up(act) || (is_step && is_in_older_restart)
     }
 }
 
 impl LedgerFile {
-    /// Those that reach the entries from `first` to `last`, as they stood after `last`.
+    /// Returns the summaries that reach the entries from `first` to `last`, as they were known after `last`.
     pub(super) fn summaries(
         &self,
         subject: Option<&Subject>,
@@ -44,20 +47,17 @@ impl LedgerFile {
         last: Index,
     ) -> Sqlite<StoredSummaries> {
         let job = if let Some(Subject::Job(key)) = subject { Some(key) } else { None };
-        let values = params![int(first.0), int(last.0), job.map(|key| &*key.namespace), job.map(|key| &*key.id)];
-        let of_job = "+idx <= ?2 AND (?3 IS NULL OR (+namespace = ?3 AND +job = ?4))";
-        let mut rows = self.act_rows("event", &format!("until_idx > ?1 AND {of_job}"), values)?;
-        rows.retain(|row| row.known.is_none_or(|known| known <= last));
-        let held = format!("until_idx > max(?1, ?2) AND known_idx <= ?2 AND {of_job}");
-        rows.extend(self.act_rows("event_revision", &held, values)?);
+        let mut rows = store::event::stretches::as_known_at(&self.conn, job, first, last)?;
         let mut older_restarts = Vec::new();
         for ActRow { act, until, .. } in &mut rows {
-            // The ledger has grown since, and no run saw all of this stretch.
+            // If a summary is still open although its entries end before `last`, no run has seen the rest of it.
             let cut_off = until.filter(|until| *until <= last).map(Index::prev);
             match &mut act.action {
                 Action::Released(event) if event.kind == RESTART && job.is_some() => {
                     event.scope = Scope::Cluster;
-                    older_restarts.extend(until.map(|until| act.at.index..until));
+                    if let Some(until) = *until {
+                        older_restarts.push(act.at.index..until);
+                    }
                 }
                 Action::Released(event) => {
                     if let Some(entry) = cut_off {
@@ -68,7 +68,11 @@ impl LedgerFile {
                     _,
                     ActSummary::Shortfall(ShortfallSummary { outcome: ShortfallOutcome::Open(end), .. }),
                 ) => {
-                    *end = cut_off.map_or(if last < self.last { Horizon::Range } else { Horizon::Log }, Horizon::Entry);
+                    *end = match cut_off {
+                        Some(entry) => Horizon::Entry(entry),
+                        None if last < self.last => Horizon::Range,
+                        None => Horizon::Log,
+                    };
                 }
                 _ => {}
             }

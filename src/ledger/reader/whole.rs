@@ -1,4 +1,4 @@
-//! A ledger with all its events in memory, for programs that use the library.
+//! Reads all events of a ledger into memory, for programs that use the library.
 
 use std::path::Path;
 
@@ -14,19 +14,19 @@ use crate::types::{Index, IndexSpan, JobKey};
 /// For a large ledger, use [`LedgerFile`], which also describes these methods.
 pub struct LedgerReader {
     file: LedgerFile,
-    /// In order.
+    /// The events are in the order of the log.
     pub events: Vec<Event>,
 }
 
 impl LedgerReader {
-    /// `None` if `path` is not a SQLite file.
+    /// Returns `None` if `path` is not a SQLite file.
     pub fn open(path: &Path) -> Result<Option<Self>, LedgerError> {
         let Some(file) = LedgerFile::open(path)? else { return Ok(None) };
         let events = file.acts_where(&mut |_| true)?.iter().map(Event::from).collect();
         Ok(Some(LedgerReader { file, events }))
     }
 
-    /// The first and last index of a range; `None` if it is empty, with a note.
+    /// Returns the first and the last index of a range. If the range is empty, it returns `None` and gives a note.
     pub fn resolve(&self, range: &Range, notes: impl Notes) -> Result<IndexSpan, Error> {
         Ok(self.file.event_span(range, notes)?.entries)
     }

@@ -46,6 +46,8 @@ pub fn subscribers<'s>(
         audit.fault_observer = recorder.as_deref().map(Recorder::fault_observer);
     }
     let mut all: Vec<&mut dyn Subscriber> = vec![audit];
-    all.extend(recorder.map(|recorder| recorder as &mut dyn Subscriber));
+    if let Some(recorder) = recorder {
+        all.push(recorder);
+    }
     all
 }

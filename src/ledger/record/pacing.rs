@@ -1,4 +1,5 @@
-//! When a recorder that follows a log flushes its commits to the disk, and when it saves a checkpoint.
+//! Decides when a recorder that follows a log flushes its commits to the disk, and when it saves a checkpoint of the
+//! doctor's memory.
 //!
 //! The ledger mostly shares its disk with raft. A flush writes about as many pages for one entry as for dozens, so the
 //! commits of a few seconds share one. If the recorder is killed in between, the next one reads those entries again.
@@ -14,15 +15,17 @@ use crate::types::Index;
 /// The recorder waits this many times as long as its last checkpoint took.
 const PAUSE_FACTOR: u32 = 200;
 
+/// Between snapshots, two checkpoints are at least this far apart.
 const SHORTEST_PAUSE: Duration = Duration::from_secs(60);
 
 /// The file is never further behind the log than this, unless the log is read less often.
 const LONGEST_LAG: Duration = Duration::from_secs(5);
 
-/// So many entries are worth a flush of their own. Servers keep far more than this when they compact their logs.
+/// This many entries are worth a flush of their own. Servers keep far more than this when they compact their logs.
 const ENTRIES_PER_FLUSH: u64 = 100;
 
 pub(super) struct FlushPacing {
+    /// A commit waits this long for its flush.
     pause: Duration,
     flushed_at: Instant,
     flushed_through: Index,
@@ -64,8 +67,8 @@ impl CheckpointPacing {
             evidence.snapshots.iter().map(|snapshot| snapshot.info().index).max().unwrap_or_default();
     }
 
-    pub fn note_saved(&mut self, at: Index, began: Instant) {
-        self.last = Some(SavedCheckpoint { at, finished: Instant::now(), took: began.elapsed() });
+    pub fn note_saved(&mut self, at: Index, took: Duration) {
+        self.last = Some(SavedCheckpoint { at, finished: Instant::now(), took });
     }
 
     pub fn has_saved(&self, at: Index) -> bool {

@@ -1,4 +1,4 @@
-//! Everything that fills a ledger during one replay.
+//! Fills a ledger during one replay, with the help of a history and a doctor that follow the same replay.
 //!
 //! The history and the doctor collect what they find. Every few thousand entries, the recorder hands that over to the
 //! writer, inside the open transaction. So memory does not grow with the log, and a killed run still changes nothing.
@@ -7,7 +7,7 @@
 //! ledger's checkpoint, and then adopts any open problem that it still does not know.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -22,8 +22,9 @@ use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
 use crate::evidence::{Damage, Evidence, Record};
 use crate::fsm::state::State;
+use crate::ledger::writer::{Commit, FoundFaults, FoundStretches, Observations};
 use crate::ledger::{Durability, FindingBatch, Ledger, LedgerSummary, LedgerWriter, ReportedFindings, Retention};
-use crate::query::history::{ActHistory, StretchAct};
+use crate::query::history::ActHistory;
 use crate::replay::base::Base;
 use crate::replay::notes::Notes;
 use crate::replay::reconstruct::Reconstruction;
@@ -33,14 +34,15 @@ use crate::types::{Index, JobKey, Term, Version};
 
 const ENTRIES_PER_HANDOVER: usize = 2048;
 
-/// The history looks for final stretches only if a few hundred entries have come since it last did. The commit must
-/// find all of them, so no handover looks for them this close to the end of the replay.
+/// The history looks for restarts and shortfalls that have become final only if a few hundred entries have come since it
+/// last did. The commit must find all of them, so no handover looks for them this close to the end of the replay.
 const UNSETTLED_ENTRIES: u64 = 1024;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LedgerOptions {
     /// Also save each submitted specification.
     pub keep_specs: bool,
+    /// Remove the entries that are older than this.
     pub retention: Option<Retention>,
 }
 
@@ -54,13 +56,12 @@ pub enum FindingDelivery {
     Confirmed,
 }
 
+/// The subscriber that saves a replay in a ledger.
 pub struct Recorder<'b> {
     writer: LedgerWriter<'b>,
     history: ActHistory<'b>,
     doctor: Doctor<'b>,
-    /// The audit's open faults at the last commit.
-    wrong_counts: BTreeMap<JobKey, Problem>,
-    /// Each change in their description since the last handover.
+    /// Each change in the description of a wrong count since the last handover.
     count_revisions: Rc<RefCell<Vec<ProblemRevision>>>,
     /// The problems that have ended since the last diagnosis.
     ended: Vec<Problem>,
@@ -69,11 +70,11 @@ pub struct Recorder<'b> {
     /// The entries of the snapshots that the log had when the replay began.
     snapshots: Vec<Index>,
     pacing: CheckpointPacing,
-    /// `None` if every commit is flushed at once.
+    /// This is `None` if every commit is flushed at once.
     flushes: Option<FlushPacing>,
-    /// The doctor has adopted the ledger's open problems.
+    /// True once the doctor has adopted the ledger's open problems.
     has_adopted: bool,
-    /// A watch has inherited the ledger's ended problems since then.
+    /// True once a diagnosis has read the ledger's ended problems after that.
     has_diagnosed: bool,
     entries_per_handover: usize,
     entries_since_handover: usize,
@@ -84,7 +85,7 @@ pub struct Recorder<'b> {
 }
 
 impl<'b> Recorder<'b> {
-    /// For a replay that has not run yet.
+    /// The replay must not have run yet.
     pub fn new(
         ledger: Ledger,
         replay: &Replay,
@@ -110,15 +111,13 @@ impl<'b> Recorder<'b> {
         let mut doctor = Doctor::new(replay, bodies);
         doctor.keep_revisions();
         doctor.share_shortfalls(history.share_shortfalls());
-        let (wrong_counts, count_revisions, ended) = Default::default();
         let checkpoint = writer.choose_checkpoint(replay)?;
         Ok(Recorder {
             writer,
             history,
             doctor,
-            wrong_counts,
-            count_revisions,
-            ended,
+            count_revisions: Rc::default(),
+            ended: Vec::new(),
             checkpoint,
             snapshots: replay.evidence.snapshots.iter().map(|snapshot| snapshot.info().index).collect(),
             pacing: CheckpointPacing::default(),
@@ -137,12 +136,12 @@ impl<'b> Recorder<'b> {
         Recorder { delivery, ..self }
     }
 
-    /// The replay must not be ahead of the last commit.
+    /// Saves that these findings were reported. The replay must not be ahead of the last commit.
     pub(crate) fn mark_reported(&mut self, reported: &ReportedFindings<'_>) -> Result<(), Error> {
         Ok(self.writer.mark_reported(reported)?)
     }
 
-    /// For tests, which check that the ledger does not depend on this number.
+    /// Sets how many entries lie between two handovers. Tests use it to check that the ledger does not depend on that.
     #[doc(hidden)]
     pub fn hand_over_every(&mut self, entries: usize) {
         self.entries_per_handover = entries;
@@ -156,7 +155,7 @@ impl<'b> Recorder<'b> {
         self
     }
 
-    /// The replay must not be ahead of the last commit.
+    /// Writes the deferred commits to the disk if it is time. The replay must not be ahead of the last commit.
     #[doc(hidden)]
     pub fn flush_if_due(&mut self, replay: &Replay) -> Result<(), Error> {
         if self.flushes.as_mut().is_some_and(|flushes| flushes.take_due(replay.range.1, Instant::now())) {
@@ -165,7 +164,7 @@ impl<'b> Recorder<'b> {
         Ok(self.writer.check_files()?)
     }
 
-    /// Notes each change in the description of a wrong count.
+    /// Returns an observer for the audit, which notes each change in the description of a wrong count.
     pub(super) fn fault_observer(&self) -> FaultObserver {
         let revisions = self.count_revisions.clone();
         let mut open: HashMap<JobKey, Arc<Problem>> = HashMap::new();
@@ -211,38 +210,31 @@ impl<'b> Recorder<'b> {
         }
     }
 
-    /// Saves the doctor's memory with the next commit. The problems of the same entry must have been written.
-    fn write_checkpoint(&mut self, state: &State) {
-        let (now, began) = (self.doctor.now().index, Instant::now());
-        if !self.pacing.has_saved(now) && self.writer.accepts_checkpoint(now) {
-            self.writer.write_checkpoint(self.doctor.replayed_from(), &self.doctor.checkpoint(state));
-            self.pacing.note_saved(now, began);
-        }
-    }
-
-    /// Counts an entry. True if it is time for a handover.
+    /// Counts an entry, and returns true if it is time for a handover.
     fn is_handover_due(&mut self) -> bool {
         self.entries_since_handover += 1;
         self.entries_since_handover >= self.entries_per_handover
     }
 
-    /// Gives the writer all that has accumulated. This happens after any entry, also one without a state, and before
-    /// each commit.
+    /// Gives the writer the acts and observations that have accumulated. This can follow any entry, also one without a state.
     fn hand_over(&mut self) {
-        self.entries_since_handover = 0;
-        self.writer.write_acts_ahead(&mut self.history.acts);
-        let mut revisions = self.doctor.take_revisions();
-        revisions.append(&mut self.count_revisions.borrow_mut());
-        self.writer.write_observations(revisions, self.doctor.take_statuses());
+        let observations = self.take_observations();
+        self.writer.write_ahead(&mut self.history.acts, observations);
     }
 
-    /// Gives the writer the job restarts and shortfalls that have become final, and returns the others.
-    fn settle_stretches(&mut self, state: &State) -> Vec<StretchAct> {
+    fn take_observations(&mut self) -> Observations {
+        self.entries_since_handover = 0;
+        let mut revisions = self.doctor.take_revisions();
+        revisions.append(&mut self.count_revisions.borrow_mut());
+        Observations { revisions, health: self.doctor.take_statuses() }
+    }
+
+    /// Gives the writer the job restarts and shortfalls that have become final.
+    fn settle_stretches(&mut self, state: &State) {
         let drained = self.history.drain_stretches(state);
         if let Some(revisions) = &mut self.history.revisions {
             self.writer.settle_stretches(drained.settled, revisions);
         }
-        drained.open
     }
 
     /// Returns the last entry that the ledger had before this replay, or `None` for a new ledger.
@@ -255,11 +247,12 @@ impl<'b> Recorder<'b> {
         self.writer.mark_known(audited);
     }
 
+    /// Does what [`Recorder::mark_known`] does, if `audited` has only the findings that reach the entry `first`.
     pub(crate) fn mark_known_from(&mut self, audited: &mut Audited, first: Index) {
         self.writer.mark_known_from(audited, first);
     }
 
-    /// Saves what the replay has shown since the last commit; it has come to `state`.
+    /// Saves what the replay has shown since the last commit. `state` is its latest state.
     ///
     /// `audited` is `None` if no finding has changed. Otherwise it has every finding that reaches the entry
     /// `audited_from`, and gains what only the ledger knows.
@@ -281,81 +274,71 @@ impl<'b> Recorder<'b> {
         self.writer.needs_all_findings()
     }
 
-    /// `batch` is `None` if no finding has changed.
+    /// Commits a recorder's latest entries. `batch` is `None` if no finding has changed.
     pub(crate) fn commit_batch(
         &mut self,
         state: &State,
         batch: Option<FindingBatch<'_>>,
         notes: impl Notes,
     ) -> Result<(), Error> {
-        let problems = self.take_problems(state, DescriptionSource::Revisions);
-        self.commit_with(problems, state, batch, notes)
+        self.commit_with(DescriptionSource::Revisions, state, batch, notes)
     }
 
-    /// The doctor's open problems, and those that have ended since the last commit.
-    fn take_problems(&mut self, state: &State, source: DescriptionSource) -> Vec<Problem> {
-        let problems = self.doctor.problems_after(Duration::ZERO, state, source);
-        self.doctor.forget_resolved();
-        problems
-    }
-
+    /// Hands all that has accumulated to the writer. The doctor takes the descriptions of its problems from `source`.
     fn commit_with(
         &mut self,
-        mut problems: Vec<Problem>,
+        source: DescriptionSource,
         state: &State,
-        batch: Option<FindingBatch<'_>>,
+        mut batch: Option<FindingBatch<'_>>,
         notes: impl Notes,
     ) -> Result<(), Error> {
-        self.writer.write_acts(std::mem::take(&mut self.history.acts));
-        self.hand_over();
-        let open = self.settle_stretches(state);
-        if let Some(revisions) = &self.history.revisions {
-            self.writer.write_stretches(open, revisions);
+        let problems = self.doctor.problems_after(Duration::ZERO, state, source);
+        self.doctor.forget_resolved();
+        self.note_ended(&problems);
+        let acts = std::mem::take(&mut self.history.acts);
+        let observations = self.take_observations();
+        let drained = self.history.drain_stretches(state);
+        let revisions = self.history.revisions.as_mut();
+        let is_reported = self.delivery == FindingDelivery::Returned;
+        let now = self.doctor.now().index;
+        let commit = Commit {
+            state,
+            acts,
+            observations,
+            stretches: revisions.map(|revisions| FoundStretches {
+                settled: drained.settled,
+                open: drained.open,
+                revisions,
+            }),
+            findings: batch.as_mut().map(|batch| FoundFaults { batch, version: self.nomad_version, is_reported }),
+            problems,
+            doctor: &mut self.doctor,
+            wants_checkpoint: self.pacing.is_due() && !self.pacing.has_saved(now),
+            durability: if self.flushes.is_some() { Durability::Deferred } else { Durability::Flushed },
+        };
+        let result = self.writer.commit(commit, notes)?;
+        self.note_ended(&result.healed_counts);
+        if let Some(took) = result.checkpoint_time {
+            self.pacing.note_saved(now, took);
         }
-        if let Some(batch) = batch {
-            problems.extend(self.write_findings(batch));
-        }
-        // The first diagnosis reads the ended problems from the ledger.
+        Ok(())
+    }
+
+    /// Keeps the ended ones among these problems for the next diagnosis. The first diagnosis reads them from the ledger.
+    fn note_ended(&mut self, problems: &[Problem]) {
         if self.has_diagnosed {
             self.ended.extend(problems.iter().filter(|problem| !problem.open).cloned().map(Problem::identified));
         }
-        problems.extend(self.wrong_counts.values().cloned());
-        let forecast = |quiet| self.doctor.problems_after(quiet, state, DescriptionSource::Revisions);
-        self.writer.write_problems(problems, &forecast);
-        if self.pacing.is_due() {
-            self.write_checkpoint(state);
-        }
-        let durability = if self.flushes.is_some() { Durability::Deferred } else { Durability::Flushed };
-        Ok(self.writer.commit(state, durability, notes)?)
     }
 
-    /// Also renews the problems of the open faults, and returns those of the healed ones.
-    fn write_findings(&mut self, mut batch: FindingBatch<'_>) -> Vec<Problem> {
-        self.writer.write_findings(&mut batch, Some(self.nomad_version));
-        if self.delivery == FindingDelivery::Returned {
-            self.writer.take_as_reported(batch.audited);
-        }
-        self.wrong_counts.retain(|job, _| batch.changed.is_some_and(|changed| !changed.jobs.contains(job)));
-        let mut healed = Vec::new();
-        for fault in &mut batch.audited.faults {
-            fault.reconsider_upgrade(self.nomad_version);
-            if fault.wrong_now {
-                self.wrong_counts.insert(fault.key(), wrong_count::problem(fault));
-            } else {
-                healed.push(wrong_count::problem(fault));
-            }
-        }
-        healed
-    }
-
-    /// What is wrong now, under the IDs that the ledger has. The replay must not be ahead of the last commit.
+    /// Says what is wrong now, under the IDs that the ledger has. The replay must not be ahead of the last commit.
     #[doc(hidden)]
     pub fn diagnose(&mut self, watch: &mut IncidentWatch, replay: &Replay) -> Result<DoctorReport, Error> {
         if !std::mem::replace(&mut self.has_diagnosed, true) {
             watch.inherit(self.writer.ended_problems()?);
         }
-        let mut report =
-            watch.report(&self.doctor, std::mem::take(&mut self.ended), self.wrong_counts.values().cloned(), replay);
+        let wrong_counts = self.writer.open_wrong_counts().cloned();
+        let mut report = watch.report(&self.doctor, std::mem::take(&mut self.ended), wrong_counts, replay);
         // The server may have compacted its log by the time that somebody runs a suggested command.
         let path = &self.writer.absolute_path();
         report.suggest(CommandSource::Ledger { path, knows_id: &|id| self.writer.knows_object(id) });
@@ -383,18 +366,15 @@ impl<'b> Recorder<'b> {
         batch: FindingBatch<'_>,
         notes: impl Notes,
     ) -> Result<Ledger, Error> {
-        let problems = self.take_problems(state, DescriptionSource::Checks);
-        self.commit_with(problems, state, Some(batch), notes)?;
+        self.commit_with(DescriptionSource::Checks, state, Some(batch), notes)?;
         self.into_ledger()
     }
 
     /// Ends a run that has followed a log, with a checkpoint if everything up to `state` is committed.
     #[doc(hidden)]
     pub fn stop(mut self, state: &State) -> Result<Ledger, Error> {
-        if self.writer.is_committed() {
-            self.write_checkpoint(state);
-            self.writer.commit(state, Durability::Flushed, ())?;
-        }
+        let needs_checkpoint = !self.pacing.has_saved(self.doctor.now().index);
+        self.writer.commit_end(state, needs_checkpoint.then_some(&mut self.doctor))?;
         self.into_ledger()
     }
 
@@ -413,7 +393,7 @@ impl Subscriber for Recorder<'_> {
         for subscriber in self.subscribers() {
             subscriber.unreplayed(record);
         }
-        // The entry of a snapshot is about to get its state.
+        // The entry of a snapshot is about to get its state, and the doctor resumes only then.
         if !self.snapshots.contains(&record.index) {
             self.resume_at(record.index);
         }

@@ -1,6 +1,6 @@
-//! Decides whether the log is of the ledger's cluster. The proof can come at any entry, so the decision waits for the
-//! commit.
+//! Decides whether a log is of the ledger's cluster. The proof can come at any entry, so the decision waits for the commit.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rusqlite::{Connection, Result as Sqlite};
@@ -8,18 +8,19 @@ use rusqlite::{Connection, Result as Sqlite};
 use super::Written;
 use super::run::Run;
 use crate::fsm::state::State;
-use crate::ledger::sql::{CachedQueries, int, stored};
-use crate::ledger::{LedgerProblem, owner};
-use crate::types::{Index, JobKey, Term};
+use crate::ledger::store::meta::MetaKey;
+use crate::ledger::{LedgerProblem, owner, store};
+use crate::types::{Index, Term};
 
 #[derive(Default)]
 pub(super) struct ClusterProof {
-    /// The ledger and the log have an entry, a snapshot or a child job in common.
+    /// True if the ledger and the log have an entry, a snapshot or a child job in common.
     pub is_likely: bool,
-    /// They have the cluster's ID in common, or an entry with its time to the nanosecond.
+    /// True if they have the cluster's ID in common, or an entry with its time to the nanosecond.
     pub is_certain: bool,
     /// The log's IDs (Nomad 0.12 and newer), in order. The backup of another cluster brings its ID along.
     ids: Vec<ClusterId>,
+    /// The ledger has this many of the `ids`.
     saved_ids: usize,
     /// True if the ledger knows the log's first ID.
     shares_id: bool,
@@ -38,6 +39,7 @@ impl ClusterProof {
         self.is_likely || self.is_certain
     }
 
+    /// Looks for a proof in the replay's first state. A new ledger needs none.
     pub fn recognise_base(&mut self, run: &Run<'_>, state: &State, term: Term) -> Sqlite<()> {
         self.is_certain = run.ranges.ledger_last.is_none();
         self.note_id(run, state)?;
@@ -46,14 +48,15 @@ impl ClusterProof {
         Ok(())
     }
 
+    /// Notes the cluster's ID in the replay's latest state.
     pub fn note_id(&mut self, run: &Run<'_>, state: &State) -> Sqlite<()> {
         let Some(id) = state.cluster_id() else { return Ok(()) };
         // Later IDs prove nothing: any cluster can restore this one's backup.
         if self.ids.is_empty() {
-            self.shares_id = knows_id(run.conn(), id)?;
+            self.shares_id = store::meta::knows_cluster_id(run.conn(), id)?;
             self.is_certain |= self.shares_id;
         }
-        self.ids.pop_if(|known| known.id == *id);
+        self.ids.pop_if(|last| last.id == *id);
         self.ids.push(ClusterId { id: id.clone(), last: run.ranges.end });
         Ok(())
     }
@@ -67,9 +70,9 @@ impl ClusterProof {
     /// commit.
     pub fn check_variant(&mut self, run: &Run<'_>, state: &State, entry: Index) -> Written {
         let Some(id) = state.cluster_id() else { return Ok(()) };
-        if knows_id(run.conn(), id)? {
+        if store::meta::knows_cluster_id(run.conn(), id)? {
             self.shares_id = true;
-        } else if run.conn().meta("cluster_id")?.is_some() {
+        } else if stored_id(run)?.is_some() {
             return self.refuse_entry(run, entry);
         }
         Ok(())
@@ -78,20 +81,21 @@ impl ClusterProof {
     /// Refuses a log whose entry at this index cannot be part of the ledger's history.
     pub fn refuse_entry<T>(&self, run: &Run<'_>, entry: Index) -> Result<T, LedgerProblem> {
         self.check_id(run)?;
-        other(format!("entry {entry} has other content"))
+        other_cluster(format!("entry {entry} has other content"))
     }
 
     /// Refuses a log whose ID differs from the ledger's, unless their entries link them.
     fn check_id(&self, run: &Run<'_>) -> Written {
-        match (run.conn().meta("cluster_id")?, self.ids.first()) {
+        match (stored_id(run)?, self.ids.first()) {
             _ if self.is_certain => Ok(()),
-            (Some(known), Some(here)) => other(format!("its ID is {known}, this log's is {}", here.id)),
-            (Some(known), None) if run.removed.overwritten.is_some() => other(format!("its ID is {known}")),
+            (Some(stored), Some(first)) => other_cluster(format!("its ID is {stored}, this log's is {}", first.id)),
+            // Without an ID, the log must not overwrite anything.
+            (Some(stored), None) if run.removed.overwritten.is_some() => other_cluster(format!("its ID is {stored}")),
             _ => Ok(()),
         }
     }
 
-    /// `state` is the replay's latest.
+    /// Refuses a log that would change the ledger without a proof. `state` is the replay's latest.
     pub fn check(&mut self, run: &Run<'_>, state: &State) -> Written {
         self.note_id(run, state)?;
         self.check_id(run)?;
@@ -109,74 +113,61 @@ impl ClusterProof {
         } else {
             "no entry is in both".to_owned()
         };
-        let Some(id) = owner::cluster_id(state).filter(|_| run.ledger.is_migrating) else { return other(reason) };
-        Err(LedgerProblem::Io(std::io::Error::other(format!(
-            "the ledger's cluster was not recorded, {reason}; if both are of one cluster, run \
+        match owner::cluster_id(state) {
+            Some(id) if run.ledger.is_migrating => Err(LedgerProblem::Io(std::io::Error::other(format!(
+                "the ledger's cluster was not recorded, {reason}; if both are of one cluster, run \
              `sqlite3 FILE \"INSERT INTO meta VALUES ('cluster_id', '{id}')\"` and try again"
-        ))))
+            )))),
+            _ => other_cluster(reason),
+        }
     }
 
+    /// Saves the log's IDs. One that the log has after the ledger's end becomes the current ID, and any other is kept as
+    /// an earlier one.
     pub fn save_ids(&mut self, run: &Run<'_>) -> Sqlite<()> {
         let conn = run.conn();
-        let ids = &self.ids;
-        let before = |last: Index| format!("cluster_id_before_{}", last.next());
-        for (at, ClusterId { id, last }) in ids.iter().enumerate().skip(self.saved_ids) {
-            match conn.meta("cluster_id")? {
-                None => conn.put_meta("cluster_id", id)?,
-                Some(known) if *known != **id && run.ranges.is_past_ledger(*last) => {
-                    conn.put_meta(
-                        &before(
-                            ids.iter()
-                                .take(at)
-                                .next_back()
-                                .map_or(run.ranges.ledger_last.unwrap_or_default(), |id| id.last),
-                        ),
-                        &known,
-                    )?;
-                    conn.put_meta("cluster_id", id)?;
+        for (position, ClusterId { id, last }) in self.ids.iter().enumerate().skip(self.saved_ids) {
+            match stored_id(run)? {
+                None => store::meta::put(conn, MetaKey::ClusterId, id)?,
+                Some(stored) if *stored != **id && run.ranges.is_past_ledger(*last) => {
+                    let previous = self.ids[..position].last();
+                    let last_seen =
+                        previous.map_or(run.ranges.ledger_last.unwrap_or_default(), |previous| previous.last);
+                    store::meta::put_earlier_cluster_id(conn, &stored, last_seen)?;
+                    store::meta::put(conn, MetaKey::ClusterId, id)?;
                 }
-                Some(_) if !knows_id(run.conn(), id)? => conn.put_meta(&before(*last), id)?,
+                Some(_) if !store::meta::knows_cluster_id(conn, id)? => {
+                    store::meta::put_earlier_cluster_id(conn, id, *last)?
+                }
                 Some(_) => {}
             }
         }
-        self.saved_ids = ids.len();
+        self.saved_ids = self.ids.len();
         self.is_certain = self.holds();
         Ok(())
     }
 }
 
-fn knows_id(conn: &Connection, id: &str) -> Sqlite<bool> {
-    conn.has("SELECT 1 FROM meta WHERE key GLOB 'cluster_id*' AND value = ?", [id])
+fn stored_id(run: &Run<'_>) -> Sqlite<Option<String>> {
+    store::meta::get(run.conn(), MetaKey::ClusterId)
 }
 
 /// Returns true if the ledger ends with a snapshot that has the index, the term and the jobs of the log's base.
 fn ends_with_base(run: &Run<'_>, state: &State, term: Term) -> Sqlite<bool> {
-    if run.ranges.ledger_last != Some(run.ranges.base) {
+    let base = run.ranges.base;
+    if run.ranges.ledger_last != Some(base) || !store::snapshot::has_position(run.conn(), base, term)? {
         return Ok(false);
     }
-    let sql = "SELECT DISTINCT namespace, job FROM job_row JOIN snapshot USING (idx)
-                WHERE idx = ? AND snapshot.term = ? AND status NOT NULL";
-    let jobs: Vec<(String, String)> =
-        run.conn().rows(sql, [stored(run.ranges.base), int(term.0)], |row| row.try_into())?;
-    Ok(!jobs.is_empty()
-        && jobs.len() == state.jobs().count()
-        && jobs.into_iter().all(|(namespace, id)| state.job(&JobKey::new(namespace, id)).is_some()))
+    let rows = store::job_row::in_range(run.conn(), &(base..=base))?;
+    let jobs: BTreeSet<_> = rows.into_iter().filter(|row| row.values.is_some()).map(|row| row.job).collect();
+    Ok(!jobs.is_empty() && jobs.len() == state.jobs().count() && jobs.iter().all(|job| state.job(job).is_some()))
 }
 
 /// Schema 4 has no cluster ID. A child's name holds its launch time, so together with its entry it serves as one.
 fn knows_a_child(conn: &Connection, state: &State) -> Sqlite<bool> {
-    let mut query = conn.prepare("SELECT namespace, job, idx FROM job_row WHERE parent IS NOT NULL")?;
-    let mut rows = query.query([])?;
-    while let Some(row) = rows.next()? {
-        let key = JobKey::new(row.get::<_, String>(0)?, row.get::<_, String>(1)?);
-        let idx = row.get::<_, i64>(2)?;
-        if state.job(&key).is_some_and(|job| int(job.job_modify_index.0) == idx) {
-            return Ok(true);
-        }
-    }
-    Ok(false)
+    store::job_row::has_child_row(conn, |row| state.job(&row.job).is_some_and(|job| job.job_modify_index == row.index))
 }
 
-fn other<T>(differs: String) -> Result<T, LedgerProblem> {
-    Err(LedgerProblem::OtherCluster(differs))
+fn other_cluster<T>(difference: String) -> Result<T, LedgerProblem> {
+    Err(LedgerProblem::OtherCluster(difference))
 }

@@ -1,75 +1,166 @@
-//! Ends a transaction: tidies up, commits, and says what changed.
+//! Saves what a replay has shown since the last commit, and ends the transaction.
+//!
+//! The rows of entries and snapshots are written during the replay. All else comes in one [`Commit`], because only at its
+//! end does a run know which of the ledger's rows it replaces. [`LedgerWriter::commit`] has the order of the steps.
 
-use std::collections::HashSet;
 use std::mem::take;
+use std::time::{Duration, Instant};
 
-use rusqlite::{Connection, Result as Sqlite};
+use rusqlite::Result as Sqlite;
 
-use super::indexes::PostponedIndexes;
+use super::Written;
 use super::rules::RulesFit;
 use super::run::Run;
-use super::{LedgerWriter, Written};
 use crate::audit::Audited;
 use crate::audit::fault::negative::NegativeChildren;
-use crate::cluster::words::abridged;
+use crate::cluster::acts::Act;
+use crate::doctor::{DescriptionSource, Doctor, Problem, ProblemRevision, StatusChange};
 use crate::fsm::state::State;
-use crate::ledger::ranges::EntryRanges;
-use crate::ledger::retention::Pruner;
-use crate::ledger::sql::CachedQueries;
-use crate::ledger::{CountGap, Durability, FindingBatch, Ledger, LedgerError, LedgerGap, RangeCoverage, coverage};
+use crate::ledger::store::checkpoint::CheckpointRow;
+use crate::ledger::store::meta::MetaKey;
+use crate::ledger::unrecorded::Unrecorded;
+use crate::ledger::{
+    Durability, FindingBatch, Ledger, LedgerError, LedgerProblem, LedgerWriter, ReportedFindings, store,
+};
+use crate::query::history::StretchAct;
+use crate::query::history::revisions::SummaryRevisions;
 use crate::replay::notes::Notes;
-use crate::types::{Index, IndexSpan};
+use crate::types::{Index, IndexSpan, Version};
 
-/// The work of a commit that concerns the whole file.
-pub(super) struct Upkeep {
-    indexes: PostponedIndexes,
-    pub pruner: Option<Pruner>,
-    /// The missing entries at the last commit.
-    pub gaps: Vec<LedgerGap>,
+/// All that the recorder hands over for one commit.
+pub(crate) struct Commit<'c, 'b, 'd> {
+    /// The replay's latest state.
+    pub state: &'c State,
+    /// The acts that have not been handed over before.
+    pub acts: Vec<Act>,
+    pub observations: Observations,
+    /// This is `None` if the history keeps no restarts and shortfalls.
+    pub stretches: Option<FoundStretches<'c>>,
+    /// This is `None` if no finding has changed.
+    pub findings: Option<FoundFaults<'c, 'b>>,
+    /// The doctor's open problems, and at least those that have ended since the last commit.
+    pub problems: Vec<Problem>,
+    /// The doctor is asked how its problems would go on, and for its checkpoint.
+    pub doctor: &'c mut Doctor<'d>,
+    pub wants_checkpoint: bool,
+    pub durability: Durability,
 }
 
-impl Upkeep {
-    pub fn new(conn: &Connection, is_new_ledger: bool) -> Sqlite<Self> {
-        let indexes = if is_new_ledger { PostponedIndexes::remove(conn)? } else { PostponedIndexes::default() };
-        Ok(Upkeep { indexes, pruner: None, gaps: coverage::gaps(conn)? })
-    }
+/// What the doctor notes after single entries.
+#[derive(Default)]
+pub(crate) struct Observations {
+    /// Each change in the description of a problem.
+    pub revisions: Vec<ProblemRevision>,
+    /// Each change in the status of a job or a node.
+    pub health: Vec<StatusChange>,
+}
 
-    fn report_gaps(&mut self, conn: &Connection, mut notes: impl Notes) -> Sqlite<()> {
-        let gaps = coverage::gaps(conn)?;
-        let first = conn.find_index("SELECT min(first_idx) FROM source", [])?.unwrap_or_default();
-        let missing: EntryRanges = gaps.iter().map(|gap| gap.first_index..=gap.last_index).collect();
-        let is_filled =
-            |old: &&LedgerGap| old.first_index >= first && !missing.touches(old.first_index, old.last_index);
-        let filled: Vec<_> = self.gaps.iter().filter(is_filled).collect();
-        let count_gaps = if filled.is_empty() { Vec::new() } else { CountGap::read_all(conn)? };
-        let mut news = Vec::new();
-        for old in filled {
-            news.push(format!("filled the ledger's gap, {old}"));
-            for rest in CountGap::touching(&count_gaps, old.first_index, old.last_index.next()) {
-                if rest.coverage == RangeCoverage::EntriesOnly {
-                    news.push(format!(
-                        "{} could not be replayed; a copy with an older snapshot adds all counts",
-                        rest.entries()
-                    ));
-                }
-            }
-        }
-        for note in abridged(news, |count| format!("{count} more notes on filled gaps are left out")) {
-            notes.note(note);
-        }
-        let known: HashSet<_> = self.gaps.iter().map(|old| (old.first_index, old.last_index)).collect();
-        let new = gaps.iter().filter(|gap| !known.contains(&(gap.first_index, gap.last_index)));
-        let warnings =
-            new.map(|gap| format!("the ledger lacks {gap}; add an older copy or another server's log to fill the gap"));
-        for warning in abridged(warnings.collect(), |count| format!("the ledger has {count} more new gaps")) {
-            notes.warn(warning);
-        }
-        self.gaps = gaps;
-        Ok(())
-    }
+/// The job restarts and shortfalls that the history has found.
+pub(crate) struct FoundStretches<'c> {
+    /// These have become final, and come only once.
+    pub settled: Vec<StretchAct>,
+    /// These can still change, and replace those of the last commit.
+    pub open: Vec<StretchAct>,
+    /// The writer removes the revisions that it has saved.
+    pub revisions: &'c mut SummaryRevisions,
+}
+
+/// What the audit has found.
+pub(crate) struct FoundFaults<'c, 'b> {
+    pub batch: &'c mut FindingBatch<'b>,
+    /// The advice for a wrong count depends on this version of Nomad.
+    pub version: Version,
+    /// True if the findings count as reported once they are saved, because the caller gets them as a value.
+    pub is_reported: bool,
+}
+
+/// What only the commit has shown.
+#[derive(Default)]
+pub(crate) struct CommitResult {
+    /// The problems of the faults that have healed, with the beginnings that the ledger knows.
+    pub healed_counts: Vec<Problem>,
+    /// If a checkpoint was saved, this is the time that it took.
+    pub checkpoint_time: Option<Duration>,
 }
 
 impl LedgerWriter<'_> {
+    /// Keeps everything since the last commit, or returns the first error since then.
+    pub(crate) fn commit(
+        &mut self,
+        commit: Commit<'_, '_, '_>,
+        notes: impl Notes,
+    ) -> Result<CommitResult, LedgerError> {
+        self.unless_failed(|writer| {
+            let Commit {
+                state,
+                acts,
+                observations,
+                stretches,
+                findings,
+                mut problems,
+                doctor,
+                wants_checkpoint,
+                durability,
+            } = commit;
+            let mut result = CommitResult::default();
+            writer.write_last_acts(acts)?;
+            writer.problems.write_observations(&writer.run, observations)?;
+            // A restart that spans copies takes its senders from the acts, and its lowest count from the health.
+            if let Some(FoundStretches { settled, open, revisions }) = stretches {
+                writer.stretches.settle(&writer.run, settled, revisions)?;
+                writer.stretches.write(&writer.run, open, revisions)?;
+            }
+            // The wrong counts can explain other problems, so they come first.
+            if let Some(findings) = findings {
+                result.healed_counts = writer.write_faults(findings)?;
+            }
+            problems.extend(result.healed_counts.iter().chain(writer.findings.open_problems()).cloned());
+            // A gap can end a problem, and the gaps follow from the sources.
+            writer.sources.save(writer.run.conn())?;
+            let forecast = |quiet| doctor.problems_after(quiet, state, DescriptionSource::Revisions);
+            writer.problems.write(&writer.run, problems, &forecast)?;
+            // A checkpoint is valid only together with the problems of the same entry.
+            if wants_checkpoint {
+                result.checkpoint_time = writer.write_checkpoint(doctor, state)?;
+            }
+            writer.end_transaction(state, durability, notes)?;
+            Ok(result)
+        })
+    }
+
+    /// Ends a run that has followed a log, if the last commit has all its entries. It flushes that commit, and first adds
+    /// the checkpoint of a `doctor`.
+    pub(crate) fn commit_end(&mut self, state: &State, doctor: Option<&mut Doctor<'_>>) -> Result<(), LedgerError> {
+        let has_problems = self.problems.saved_through() == Some(self.run.ranges.end);
+        if self.error.is_some() || self.run.has_changes() || !has_problems {
+            return Ok(());
+        }
+        self.unless_failed(|writer| {
+            if let Some(doctor) = doctor {
+                writer.write_checkpoint(doctor, state)?;
+            }
+            writer.end_transaction(state, Durability::Flushed, ())
+        })
+    }
+
+    /// Saves what an audit of the same replay found, adds to it what only the ledger knows, and ends the transaction.
+    /// `state` is where the replay ended. Also returns the first and last entry that the log has replaced since the last run.
+    pub fn finish(mut self, state: &State, audited: &mut Audited) -> Result<(Ledger, IndexSpan), LedgerError> {
+        let overwritten = self.unless_failed(|writer| {
+            writer.write_waiting(None)?;
+            writer.findings.write(
+                &writer.run,
+                &mut FindingBatch::whole(audited, &NegativeChildren::default()),
+                None,
+            )?;
+            writer.take_as_reported(audited)?;
+            let overwritten = writer.run.removed.overwritten;
+            writer.end_transaction(state, Durability::Flushed, ())?;
+            Ok(overwritten)
+        })?;
+        Ok((self.run.ledger, overwritten))
+    }
+
     /// Says why [`LedgerWriter::finish`] will leave the ledger as it was, after a replay without an error.
     pub fn unsaved(&self) -> Option<String> {
         let Run { ranges, copy, rules, .. } = &self.run;
@@ -85,15 +176,11 @@ impl LedgerWriter<'_> {
         }
     }
 
-    /// Saves what an audit of the same replay found, adds to it what only the ledger knows, and ends the transaction.
-    /// `state` is where the replay ended. Also returns the first and last entry that the log has replaced since the last run.
-    pub fn finish(mut self, state: &State, audited: &mut Audited) -> Result<(Ledger, IndexSpan), LedgerError> {
-        self.attempt(|writer| writer.write_waiting(None));
-        self.write_findings(&mut FindingBatch::whole(audited, &NegativeChildren::default()), None);
-        self.take_as_reported(audited);
-        let overwritten = self.run.removed.overwritten;
-        self.commit(state, Durability::Flushed, ())?;
-        Ok((self.run.ledger, overwritten))
+    /// Saves that these findings were reported. The replay must not be ahead of the last commit.
+    pub(crate) fn mark_reported(&mut self, reported: &ReportedFindings<'_>) -> Result<(), LedgerError> {
+        self.run.ledger.checked(reported.remove_from_unreported(self.run.conn()))?;
+        let committed = self.run.commit(Durability::Deferred);
+        self.run.ledger.checked(committed)
     }
 
     /// Returns the ledger for the writer of the next replay. What was not committed is dropped.
@@ -114,29 +201,61 @@ impl LedgerWriter<'_> {
         self.run.ledger.checked(self.run.ledger.check_files())
     }
 
-    /// Returns the first error since the last commit, or keeps everything since then.
-    pub(crate) fn commit(
+    /// Returns the error that has waited since the last commit, or else the result of `write`.
+    fn unless_failed<T>(
         &mut self,
-        state: &State,
-        durability: Durability,
-        notes: impl Notes,
-    ) -> Result<(), LedgerError> {
-        self.attempt(|writer| writer.try_commit(state, durability, notes));
-        self.error.take().map_or(Ok(()), |problem| Err(self.run.ledger.failed(problem)))
+        write: impl FnOnce(&mut Self) -> Result<T, LedgerProblem>,
+    ) -> Result<T, LedgerError> {
+        let result = match self.error.take() {
+            Some(problem) => Err(problem),
+            None => write(self),
+        };
+        self.run.ledger.checked(result)
     }
 
-    fn try_commit(&mut self, state: &State, durability: Durability, mut notes: impl Notes) -> Written {
-        self.cluster.check(&self.run, state)?;
-        self.run.details.complete_rows(&self.run.ledger.conn)?;
+    /// Saves the last acts before a commit, and the entries that still wait for a state.
+    pub(super) fn write_last_acts(&mut self, acts: Vec<Act>) -> Written {
+        self.write_waiting(None)?;
+        self.merge_acts(acts)?;
         let run = &self.run;
-        self.disagreement.save(run)?;
-        self.upkeep.indexes.build(run.conn())?;
-        self.specs.finish(run)?;
-        self.sources.save(run.conn())?;
-        self.states.join_later_rows(run)?;
-        if let Some(pruner) = &mut self.upkeep.pruner {
-            pruner.prune(run.conn())?;
+        Unrecorded::Events.mark_recorded(run.conn(), run.ranges.before_log, run.ranges.end)?;
+        Ok(Unrecorded::Accessors.mark_recorded(run.conn(), run.ranges.base, run.ranges.end)?)
+    }
+
+    /// Returns the problems of the healed faults.
+    fn write_faults(
+        &mut self,
+        FoundFaults { batch, version, is_reported }: FoundFaults<'_, '_>,
+    ) -> Sqlite<Vec<Problem>> {
+        self.findings.write(&self.run, batch, Some(version))?;
+        if is_reported {
+            self.take_as_reported(batch.audited)?;
         }
+        Ok(self.findings.renew_problems(batch, version))
+    }
+
+    fn take_as_reported(&self, audited: &Audited) -> Sqlite<()> {
+        ReportedFindings { findings: audited.all_findings(), last: self.run.ranges.end }
+            .remove_from_unreported(self.run.conn())
+    }
+
+    /// Saves the doctor's memory, if the ledger has this run's problems at the same entry. Returns the time that it took.
+    fn write_checkpoint(&self, doctor: &mut Doctor<'_>, state: &State) -> Sqlite<Option<Duration>> {
+        let index = self.run.ranges.end;
+        if self.problems.saved_through().is_none() || doctor.now().index != index {
+            return Ok(None);
+        }
+        let began = Instant::now();
+        let row = CheckpointRow { index, base: doctor.replayed_from() };
+        store::checkpoint::save(self.run.conn(), row, &doctor.checkpoint(state))?;
+        Ok(Some(began.elapsed()))
+    }
+
+    /// Checks that the log belongs to the ledger, completes the rows, commits, and says what has changed.
+    fn end_transaction(&mut self, state: &State, durability: Durability, mut notes: impl Notes) -> Written {
+        self.cluster.check(&self.run, state)?;
+        self.complete_rows()?;
+        let run = &self.run;
         match self.unsaved() {
             Some(_) if run.ledger.is_recording => {}
             Some(reason) => notes.note(format!("nothing was saved to the ledger: {reason}")),
@@ -145,7 +264,7 @@ impl LedgerWriter<'_> {
                 save_meta(run)?;
             }
         }
-        let may_change_gaps = take(&mut self.sources.has_new_row)
+        let may_change_gaps = take(&mut self.sources.has_new_source)
             || !run.removed.is_empty()
             || !run.ranges.is_past_ledger(run.ranges.end);
         let is_first_commit = !run.has_committed;
@@ -163,29 +282,35 @@ impl LedgerWriter<'_> {
         }
         Ok(())
     }
+
+    /// Writes what depends on all rows of the transaction, and applies the retention.
+    fn complete_rows(&mut self) -> Sqlite<()> {
+        self.run.details.complete_rows(&self.run.ledger.conn)?;
+        let run = &self.run;
+        self.disagreement.save(run)?;
+        self.upkeep.indexes.build(run.conn())?;
+        self.specs.finish(run)?;
+        self.sources.save(run.conn())?;
+        self.states.join_later_rows(run)?;
+        if let Some(pruner) = &mut self.upkeep.pruner {
+            pruner.prune(run.conn())?;
+        }
+        Ok(())
+    }
 }
 
+/// Saves the rules and the release, and the keys that repeat where the ledger begins and ends.
 fn save_meta(run: &Run<'_>) -> Sqlite<()> {
     let conn = run.conn();
     if run.ranges.is_past_ledger(run.ranges.end) && run.rules.fit != RulesFit::Vaguer {
-        conn.put_meta("rules", &run.rules.name)?;
+        store::meta::put(conn, MetaKey::Rules, &run.rules.name)?;
     }
     if let Some(rivals) = &run.rules.rivals_of_guess
         && run.ranges.first_state.is_some()
     {
-        conn.put_meta("rivals_of_guess", rivals)?;
+        store::meta::put(conn, MetaKey::RivalsOfGuess, rivals)?;
     }
-    conn.put_meta("raftscope", env!("CARGO_PKG_VERSION"))?;
-    let steps = [
-        "UPDATE snapshot SET role = 'gap' WHERE role = 'base' AND id != (SELECT id FROM snapshot ORDER BY idx, id LIMIT 1)",
-        "UPDATE snapshot SET role = 'base' WHERE role != 'base' AND id = (SELECT id FROM snapshot ORDER BY idx, id LIMIT 1)",
-        "INSERT OR REPLACE INTO meta SELECT 'first_idx', min(idx) FROM entry",
-        "INSERT OR REPLACE INTO meta SELECT 'last_idx', max(idx) FROM entry",
-        "INSERT OR REPLACE INTO meta
-         SELECT 'base_kind', iif(idx = 0, 'empty', 'snapshot') FROM snapshot WHERE role = 'base'
-         UNION ALL SELECT 'base_idx', idx FROM snapshot WHERE role = 'base'
-         UNION ALL SELECT 'base_term', term FROM snapshot WHERE role = 'base'",
-        "DELETE FROM meta WHERE key = 'expired_through' AND value >= (SELECT min(idx) FROM entry)",
-    ];
-    steps.into_iter().try_for_each(|sql| conn.run(sql, []).map(drop))
+    store::meta::put(conn, MetaKey::Release, env!("CARGO_PKG_VERSION"))?;
+    store::snapshot::choose_base(conn)?;
+    store::meta::update_bounds(conn)
 }

@@ -6,42 +6,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
-use std::sync::Arc;
 
-use crate::fsm::id::Word;
-use crate::fsm::outcome::CountMove;
 use crate::fsm::row::Children;
+use crate::ledger::store::count_row::CountRow;
 use crate::replay::reconstruct::CountedRange;
 use crate::types::{Index, JobKey};
-
-/// A row of `count_row`, which holds until its parent's next one.
-#[derive(Clone, Debug, PartialEq)]
-pub(super) struct CountRow {
-    pub index: Index,
-    pub moved: Option<MovedChild>,
-    /// This is `None` if the counts are unknown, or if the parent has none.
-    pub counts: Option<Children>,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub(super) struct MovedChild {
-    pub id: Arc<str>,
-    pub old: Word,
-    pub new: Word,
-}
-
-impl From<&CountMove> for MovedChild {
-    fn from(moved: &CountMove) -> Self {
-        MovedChild { id: moved.child.id.clone(), old: moved.old.clone(), new: moved.new.clone() }
-    }
-}
 
 /// The rows of each parent, in order.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct CountRows(pub BTreeMap<JobKey, Vec<CountRow>>);
 
 impl CountRows {
-    /// The counts of each range end with it.
+    /// Returns the rows for the counts that a run has reconstructed. The counts of each range end with it.
     pub fn reconstructed(ranges: &[&CountedRange]) -> Self {
         let mut rows = CountRows::default();
         for (position, range) in ranges.iter().enumerate() {
@@ -90,7 +66,7 @@ impl CountRows {
         within
     }
 
-    /// Returns these rows with what only `found` knows. Where both know the counts, these stay.
+    /// Returns these rows with what only `found` knows. Where both know the counts, these rows stay.
     pub fn merged_with(&self, found: CountRows) -> CountRows {
         let mut merged = self.clone();
         for (parent, found) in found.0 {
@@ -104,15 +80,17 @@ impl CountRows {
     }
 }
 
+/// Merges the rows of one parent, index by index.
 fn merge(stored: &[CountRow], found: &[CountRow]) -> Vec<CountRow> {
     let mut merged: Vec<CountRow> = Vec::new();
     for index in stored.iter().chain(found).map(|row| row.index).collect::<BTreeSet<_>>() {
         let counts = counts_after(stored, index).or(counts_after(found, index));
-        let [own, other] = [stored, found].map(|rows| rows_leading_to(counts, rows, index));
-        if names_child(other) && !names_child(own) {
-            merged.extend_from_slice(other);
-        } else if !own.is_empty() {
-            merged.extend_from_slice(own);
+        let stored_here = rows_leading_to(counts, stored, index);
+        let found_here = rows_leading_to(counts, found, index);
+        if names_child(found_here) && !names_child(stored_here) {
+            merged.extend_from_slice(found_here);
+        } else if !stored_here.is_empty() {
+            merged.extend_from_slice(stored_here);
         } else if counts != merged.last().and_then(|last| last.counts) {
             merged.push(CountRow { index, moved: None, counts });
         }
@@ -138,6 +116,8 @@ fn names_child(rows: &[CountRow]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fsm::id::Word;
+    use crate::ledger::store::count_row::MovedChild;
 
     /// Each row is an index and the count of running children.
     fn rows(rows: &[(u64, Option<i64>)]) -> Vec<CountRow> {

@@ -5,13 +5,12 @@
 
 use std::ops::RangeInclusive;
 
-use rusqlite::{Connection, Result as Sqlite, params};
+use rusqlite::{Connection, Result as Sqlite};
 
-use super::entries::{EntryRow, KeptEntry};
+use super::entries::LogEntry;
 use crate::cluster::acts::senders::Sender;
-use crate::cluster::words::Event;
-use crate::ledger::act_row::{self, ActRow, VerbFacts};
-use crate::ledger::sql::{CachedQueries, indexes, non_empty, stored, time_text};
+use crate::ledger::store;
+use crate::ledger::store::entry::KeptEntry;
 use crate::types::Index;
 
 #[derive(Default)]
@@ -23,27 +22,23 @@ pub(super) struct EntryDetails {
 }
 
 impl EntryDetails {
-    /// If only one of the row and the ledger has the entry's time, gives it to the other.
-    pub fn share_time(&mut self, conn: &Connection, row: &mut EntryRow, kept: &KeptEntry) -> Sqlite<()> {
-        match (row.appended_at, kept.appended_at) {
-            (None, Some(time)) => row.set_time(time),
+    /// If only one of the log and the ledger has the leader's time for an entry, this gives it to the other.
+    pub fn share_time(&mut self, conn: &Connection, entry: &mut LogEntry, kept: &KeptEntry) -> Sqlite<()> {
+        match (entry.appended_at, kept.appended_at) {
+            (None, Some(time)) => entry.set_time(time),
             (Some(time), None) => {
-                conn.run(
-                    "UPDATE entry SET appended_at = ? WHERE idx = ?",
-                    params![time_text(time), stored(row.index)],
-                )?;
-                conn.run("DELETE FROM entry_time WHERE idx = ?", indexes([row.index]))?;
+                store::entry::set_appended_at(conn, entry.index, time)?;
             }
             _ => return Ok(()),
         }
-        let first = self.dated_once.as_ref().map_or(row.index, |range| *range.start());
-        self.dated_once = Some(first..=row.index);
+        let first = self.dated_once.as_ref().map_or(entry.index, |range| *range.start());
+        self.dated_once = Some(first..=entry.index);
         Ok(())
     }
 
     /// Remembers who sent an entry, before its acts are deleted.
     pub fn keep_sender(&mut self, conn: &Connection, entry: Index) -> Sqlite<()> {
-        let mut senders = acts_at(conn, entry)?.into_iter().map(|row| row.act.sender);
+        let mut senders = store::event::of_entry(conn, entry)?.into_iter().map(|row| row.act.sender);
         if let Some(sender) = senders.find(|sender| !matches!(sender, Sender::Unnamed | Sender::UnknownToken)) {
             self.senders.push((entry, sender));
         }
@@ -53,7 +48,8 @@ impl EntryDetails {
     /// Completes the acts and the health that the ledger has at the commit.
     pub fn complete_rows(&mut self, conn: &Connection) -> Sqlite<()> {
         if let Some(entries) = self.dated_once.take() {
-            copy_times(conn, entries)?;
+            store::event::copy_times_of_entries(conn, &entries)?;
+            store::health::copy_times_of_entries(conn, &entries)?;
         }
         for (entry, sender) in self.senders.drain(..) {
             restore_sender(conn, entry, &sender)?;
@@ -62,35 +58,13 @@ impl EntryDetails {
     }
 }
 
-fn acts_at(conn: &Connection, entry: Index) -> Sqlite<Vec<ActRow>> {
-    let sql = format!("SELECT {} FROM event WHERE idx = ? AND until_idx IS NULL", act_row::COLUMNS);
-    conn.rows(&sql, indexes([entry]), act_row::read)
-}
-
-fn copy_times(conn: &Connection, entries: RangeInclusive<Index>) -> Sqlite<()> {
-    let events = "UPDATE event SET time = appended_at, facts = json_remove(facts, '$.time_from') FROM entry
-                   WHERE event.idx BETWEEN ? AND ? AND entry.idx = event.idx AND until_idx IS NULL
-                     AND appended_at NOT NULL AND (time IS NOT appended_at OR facts ->> 'time_from' NOT NULL)";
-    let health = "UPDATE health SET time = appended_at FROM entry
-                   WHERE health.idx BETWEEN ? AND ? AND entry.idx = health.idx
-                     AND appended_at NOT NULL AND time IS NOT appended_at";
-    for sql in [events, health] {
-        conn.run(sql, indexes([*entries.start(), *entries.end()]))?;
-    }
-    Ok(())
-}
-
+/// Gives the stored sender back to the acts whose token the new copy did not know.
 fn restore_sender(conn: &Connection, entry: Index, sender: &Sender) -> Sqlite<()> {
-    for ActRow { id, mut act, .. } in acts_at(conn, entry)? {
-        if act.sender != Sender::UnknownToken {
-            continue;
+    for mut row in store::event::of_entry(conn, entry)? {
+        if row.act.sender == Sender::UnknownToken {
+            row.act.sender = sender.clone();
+            store::event::update_sender(conn, &row)?;
         }
-        act.sender = sender.clone();
-        let Event { by, accessor, text, .. } = Event::from(&act);
-        let kind = act_row::sender_kind(sender);
-        let facts = VerbFacts::of(&act).facts;
-        let sql = "UPDATE event SET done_by = ?, accessor = ?, text = ?, sender_kind = ?, facts = ? WHERE id = ?";
-        conn.run(sql, params![non_empty(&by), non_empty(&accessor), text, kind, facts, id])?;
     }
     Ok(())
 }

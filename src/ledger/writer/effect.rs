@@ -2,11 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use rusqlite::{Connection, Result as Sqlite, Row};
+use rusqlite::{Connection, Result as Sqlite};
 
-use super::entries::KeptEntry;
-use crate::fsm::row::{GroupSummary, Job, Summary};
-use crate::ledger::sql::{CachedQueries, indexes, int, json_in};
+use super::states::{JobPair, jobs_before};
+use crate::fsm::outcome::CountMove;
+use crate::fsm::row::GroupSummary;
+use crate::ledger::store;
+use crate::ledger::store::count_row::MovedChild;
+use crate::ledger::store::entry::KeptEntry;
+use crate::ledger::store::job_row::JobValues;
 use crate::replay::Replayed;
 use crate::types::JobKey;
 
@@ -14,7 +18,9 @@ use crate::types::JobKey;
 const NOT_MODELLED: &str = "not_modelled";
 
 pub(super) enum EffectDifference {
+    /// The entry has another outcome, such as `refused` in place of `applied`.
     Outcome { stored: String, replayed: &'static str },
+    /// The entry leaves this job with another status or other counts.
     Job(JobKey),
 }
 
@@ -26,7 +32,7 @@ pub(super) fn difference(
 ) -> Sqlite<Option<EffectDifference>> {
     let replayed = entry.step.outcome.word();
     if kept.outcome != replayed && kept.outcome != NOT_MODELLED {
-        return Ok(Some(EffectDifference::Outcome { stored: kept.outcome.clone(), replayed }));
+        return Ok(Some(EffectDifference::Outcome { stored: kept.outcome.to_string(), replayed }));
     }
     if let Some(job) = job_with_other_row(conn, entry)? {
         return Ok(Some(EffectDifference::Job(job)));
@@ -35,29 +41,16 @@ pub(super) fn difference(
 }
 
 fn job_with_other_row(conn: &Connection, entry: &Replayed<'_>) -> Sqlite<Option<JobKey>> {
-    let net = entry.net;
-    let state = entry.state;
-    let job_now = |key| state.job(key).map(|job| &**job);
-    let summary_now = |key| state.summary(key).map(|summary| &**summary);
-
     // The ledger has no row for a job that its entry left alone, so such a job must be as it was before.
-    let mut before = BTreeMap::new();
-    for row in &net.jobs {
-        before.insert(row.key, (row.before.map(|job| &**job), summary_now(row.key)));
-    }
-    for row in &net.summaries {
-        before.entry(row.key).or_insert((job_now(row.key), None)).1 = row.before.map(|summary| &**summary);
-    }
     let mut expected: BTreeMap<_, _> =
-        before.into_iter().map(|(key, (job, summary))| (key.clone(), JobValues::of(job, summary))).collect();
-    let sql = "SELECT * FROM job_row WHERE idx = ? AND NOT from_snapshot";
-    expected.extend(conn.rows(sql, indexes([entry.record.index]), JobValues::read)?);
-
+        jobs_before(entry).into_iter().map(|(key, job)| (key.clone(), job.values())).collect();
+    for row in store::job_row::of_entry(conn, entry.record.index)? {
+        expected.insert(row.job, row.values);
+    }
     for (key, expected) in expected {
-        let found = JobValues::of(state.job(&key).map(|job| &**job), state.summary(&key).map(|summary| &**summary));
-        let agrees = match (expected, found) {
-            (Some(expected), Some(found)) => expected.agrees_with(&found),
-            (expected, found) => expected.is_none() && found.is_none(),
+        let agrees = match (expected, JobPair::in_state(&key, entry.state).values()) {
+            (Some(expected), Some(replayed)) => is_same_job(&expected, &replayed),
+            (expected, replayed) => expected.is_none() && replayed.is_none(),
         };
         if !agrees {
             return Ok(Some(key));
@@ -66,82 +59,41 @@ fn job_with_other_row(conn: &Connection, entry: &Replayed<'_>) -> Sqlite<Option<
     Ok(None)
 }
 
+fn is_same_job(a: &JobValues, b: &JobValues) -> bool {
+    let [groups_a, groups_b] = [a, b].map(|job| job.view.groups.as_deref().unwrap_or_default());
+    (&a.parent, &a.kind, a.version, a.stop) == (&b.parent, &b.kind, b.version, b.stop)
+        && (&a.view.status, a.view.children) == (&b.view.status, b.view.children)
+        && groups_a.len() == groups_b.len()
+        && groups_a.iter().zip(groups_b).all(|((name_a, a), (name_b, b))| name_a == name_b && is_same_group(*a, *b))
+}
+
+/// An unknown Queued agrees with any other. A replay loses that count at a reconcile, while a later snapshot has it.
+fn is_same_group(a: GroupSummary, b: GroupSummary) -> bool {
+    GroupSummary { queued: a.queued.or(b.queued), ..a } == GroupSummary { queued: b.queued.or(a.queued), ..b }
+}
+
+/// One child's move between two counters of its parent.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Move<'m> {
+    parent: &'m JobKey,
+    child: &'m str,
+    old: &'m str,
+    new: &'m str,
+}
+
 /// The order of the moves does not count, because JSON does not keep the order of the jobs in a collection.
 fn parent_with_other_moves(conn: &Connection, entry: &Replayed<'_>) -> Sqlite<Option<JobKey>> {
-    let sql = "SELECT namespace, parent, child, coalesce(old_status, ''), coalesce(new_status, '') FROM count_row
-                WHERE idx = ? AND child NOT NULL";
-    let stored = conn.rows(sql, indexes([entry.record.index]), |row| {
-        let parent = JobKey::new(row.get_ref(0)?.as_str()?, row.get_ref(1)?.as_str()?);
-        Ok((parent, [row.get(2)?, row.get(3)?, row.get(4)?]))
-    })?;
-    let mut surplus: BTreeMap<(JobKey, [String; 3]), i64> = BTreeMap::new();
-    for moved in stored {
-        *surplus.entry(moved).or_default() -= 1;
-    }
-    for moved in &entry.step.moves {
-        let words = [&*moved.child.id, moved.old.as_str(), moved.new.as_str()].map(str::to_owned);
-        *surplus.entry((moved.parent.clone(), words)).or_default() += 1;
-    }
-    Ok(surplus.into_iter().find(|(_, count)| *count != 0).map(|((parent, _), _)| parent))
-}
-
-/// What `job_row` has of a job that exists.
-struct JobValues {
-    parent: String,
-    kind: String,
-    version: i64,
-    stop: bool,
-    status: String,
-    children: Option<[i64; 3]>,
-    /// The counts of each task group, in the order of the column `groups`.
-    groups: BTreeMap<String, Vec<Option<i64>>>,
-}
-
-impl JobValues {
-    fn of(job: Option<&Job>, summary: Option<&Summary>) -> Option<Self> {
-        let job = job?;
-        let mut groups = BTreeMap::new();
-        for (name, group) in summary.iter().flat_map(|summary| &summary.groups) {
-            let GroupSummary { queued, complete, failed, running, starting, lost, unknown } = *group;
-            let others = [complete, failed, running, starting, lost, unknown].map(Some);
-            groups.insert(name.to_string(), [&[queued][..], &others].concat());
+    let index = entry.record.index;
+    let stored = store::count_row::in_range(conn, &(index..=index))?;
+    // This counts how much more often the replay has each move than the ledger does.
+    let mut surplus: BTreeMap<Move<'_>, i64> = BTreeMap::new();
+    for (parent, row) in &stored {
+        if let Some(MovedChild { id, old, new }) = &row.moved {
+            *surplus.entry(Move { parent, child: id, old: old.as_str(), new: new.as_str() }).or_default() -= 1;
         }
-        Some(JobValues {
-            parent: job.parent_id.to_string(),
-            kind: job.kind.as_str().to_owned(),
-            version: int(job.version),
-            stop: job.stop,
-            status: job.status.as_str().to_owned(),
-            children: summary.and_then(|summary| summary.children).map(|children| children.as_array()),
-            groups,
-        })
     }
-
-    fn read(row: &Row<'_>) -> Sqlite<(JobKey, Option<Self>)> {
-        let key = JobKey::new(row.get_ref("namespace")?.as_str()?, row.get_ref("job")?.as_str()?);
-        let Some(status) = row.get("status")? else { return Ok((key, None)) };
-        let children = match row.get("pending")? {
-            Some(pending) => Some([pending, row.get("running")?, row.get("dead")?]),
-            None => None,
-        };
-        let values = JobValues {
-            parent: row.get::<_, Option<_>>("parent")?.unwrap_or_default(),
-            kind: row.get::<_, Option<_>>("type")?.unwrap_or_default(),
-            version: row.get::<_, Option<_>>("version")?.unwrap_or_default(),
-            stop: row.get::<_, Option<_>>("stop")?.unwrap_or_default(),
-            status,
-            children,
-            groups: json_in::<Option<_>>(row, "groups")?.unwrap_or_default(),
-        };
-        Ok((key, Some(values)))
+    for CountMove { parent, child, old, new, .. } in &entry.step.moves {
+        *surplus.entry(Move { parent, child: &child.id, old: old.as_str(), new: new.as_str() }).or_default() += 1;
     }
-
-    /// An unknown count agrees with any other. A replay loses Queued at a reconcile, while a later snapshot has it.
-    fn agrees_with(&self, other: &Self) -> bool {
-        let mut counts = self.groups.values().flatten().zip(other.groups.values().flatten());
-        (&self.parent, &self.kind, &self.status) == (&other.parent, &other.kind, &other.status)
-            && (self.version, self.stop, self.children) == (other.version, other.stop, other.children)
-            && self.groups.keys().eq(other.groups.keys())
-            && counts.all(|(own, other)| own == other || own.is_none() || other.is_none())
-    }
+    Ok(surplus.into_iter().find(|(_, count)| *count != 0).map(|(moved, _)| moved.parent.clone()))
 }

@@ -1,16 +1,20 @@
-//! Saves the acts of a history.
+//! Saves the acts that a run has found, except where the ledger has them from a copy that knew more.
+//!
+//! Most acts belong to an entry, and the decision about that entry says whose acts stay. Some have an index at which this
+//! copy has no entry: a restore, a recovery, a version in a snapshot, or the copy's own gap. For those, the more detailed
+//! account stays.
 
-use rusqlite::{Result as Sqlite, params};
+use rusqlite::Result as Sqlite;
 
 use super::run::Run;
-use super::sources::{self, SourceWriter};
+use super::sources::SourceWriter;
 use super::tokens::TokenWriter;
 use super::undone::RebuildWriter;
 use crate::cluster::acts::senders::Sender;
 use crate::cluster::acts::{Act, ActValidity, Action, ClusterAction};
 use crate::cluster::words::{Event, kind};
-use crate::ledger::act_row::{self, ActTable, VerbFacts};
-use crate::ledger::sql::{CachedQueries, indexes, stored};
+use crate::ledger::store;
+use crate::ledger::store::event::facts::VerbFacts;
 use crate::types::Index;
 
 pub(super) struct ActWriter<'r> {
@@ -34,7 +38,8 @@ impl ActWriter<'_> {
         let conn = run.conn();
         let Some(at) = acts.first().map(|act| act.at.index) else { return Ok(()) };
         if run.ranges.is_undone(at) {
-            return self.rebuild.write_acts(conn, at, acts.iter().filter(|act| !act.is_gap() && !is_older(act)));
+            let of_entry = acts.iter().filter(|act| !act.is_gap() && !is_from_snapshot(act));
+            return self.rebuild.write_acts(conn, at, of_entry);
         }
         if run.ranges.supplied.contains(at) {
             return acts.iter().try_for_each(|act| insert_act(run, act).map(drop));
@@ -43,30 +48,52 @@ impl ActWriter<'_> {
         if entry_before == Some(at) || run.ranges.stale.contains(at) {
             return Ok(());
         }
-        // This copy has no entry here: it shows a restore, a recovery, a version in a snapshot, or its own gap.
+        // This copy has no entry here.
         let is_restore = acts.iter().any(is_restore);
-        if is_restore && !conn.has("SELECT 1 FROM snapshot WHERE idx = ? AND role = 'restored'", indexes([at]))? {
-            let missed = run.copy.evidence.as_ref().and_then(|evidence| evidence.missed_before_restore(at));
-            let before = if missed.is_none() { entry_before } else { None };
-            sources::add_restore(conn, before.map_or(at, Index::next), at)?;
+        if is_restore {
+            self.note_restore(at, entry_before)?;
         }
         let acts: Vec<&Act> = acts.iter().filter(|act| is_restore || !act.is_gap()).collect();
-        if conn.has("SELECT 1 FROM entry WHERE idx = ?", indexes([at]))? {
-            // A recovery has the index of the last entry before it.
-            for act in acts.into_iter().filter(|act| !is_older(act)) {
-                if !conn
-                    .has("SELECT 1 FROM event WHERE idx = ? AND kind = ?", params![stored(at), Event::from(act).kind])?
-                {
-                    insert_act(run, act)?;
-                }
-            }
+        if store::entry::has_any(conn, at..=at)? {
+            self.add_missing_kinds(at, &acts)
+        } else {
+            self.replace_if_more_detailed(at, &acts)
+        }
+    }
+
+    /// Notes the indexes that a restore has skipped, unless the ledger has its state and so knows them already.
+    fn note_restore(&self, at: Index, entry_before: Option<Index>) -> Sqlite<()> {
+        let conn = self.run.conn();
+        if store::states::first_restored_state(conn, at..=at)?.is_some() {
             return Ok(());
         }
-        let sql = format!("SELECT {} FROM event WHERE idx = ?", act_row::COLUMNS);
-        let kept = conn.rows(&sql, indexes([at]), act_row::read)?;
-        if detail(&acts) > detail(&kept.iter().map(|row| &row.act).collect::<Vec<_>>()) {
-            conn.run("DELETE FROM event WHERE idx = ?", indexes([at]))?;
-            acts.into_iter().try_for_each(|act| insert_act(run, act).map(drop))?;
+        let evidence = self.run.copy.evidence.as_ref();
+        let has_missed_entries = evidence.is_some_and(|evidence| evidence.missed_before_restore(at).is_some());
+        let first_skipped = match entry_before {
+            Some(entry) if !has_missed_entries => entry.next(),
+            _ => at,
+        };
+        store::source::add_restore(conn, first_skipped, at)
+    }
+
+    /// Adds acts beside those of an entry that the ledger has. A recovery has the index of the last entry before it.
+    fn add_missing_kinds(&self, at: Index, acts: &[&Act]) -> Sqlite<()> {
+        for act in acts.iter().filter(|act| !is_from_snapshot(act)) {
+            if !store::event::has_kind_at(self.run.conn(), at, &Event::from(*act).kind)? {
+                insert_act(self.run, act)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn replace_if_more_detailed(&self, at: Index, acts: &[&Act]) -> Sqlite<()> {
+        let conn = self.run.conn();
+        let kept = store::event::all_at(conn, at)?;
+        if detail(acts) > detail(&kept.iter().map(|row| &row.act).collect::<Vec<_>>()) {
+            store::event::delete_all_at(conn, at)?;
+            for act in acts {
+                insert_act(self.run, act)?;
+            }
         }
         Ok(())
     }
@@ -76,20 +103,20 @@ impl ActWriter<'_> {
 pub(super) fn take_over_acts(run: &mut Run<'_>, entry: Index) -> Sqlite<()> {
     run.ranges.supplied.add(entry..=entry);
     if !run.ranges.is_past_ledger(entry) {
-        run.conn().run("DELETE FROM event WHERE idx = ? AND until_idx IS NULL", indexes([entry]))?;
-        run.conn().run("DELETE FROM event_revision WHERE until_idx = ?", indexes([entry]))?;
+        store::event::delete_of_entry(run.conn(), entry)?;
     }
     Ok(())
 }
 
 /// Returns the ID of the row.
 pub(super) fn insert_act(run: &Run<'_>, act: &Act) -> Sqlite<i64> {
-    let id = act_row::insert(run.conn(), ActTable::Current, act)?;
+    let id = store::event::insert(run.conn(), act)?;
     TokenWriter::new(run).name_tokens_of(act)?;
     Ok(id)
 }
 
-fn is_older(act: &Act) -> bool {
+/// Returns true for an act whose entry the copy lacks, such as an older version of a job in a snapshot.
+fn is_from_snapshot(act: &Act) -> bool {
     !act.effect.has_entry() || matches!(&act.action, Action::Released(event) if event.kind == kind::OLDER)
 }
 

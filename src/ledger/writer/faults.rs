@@ -1,5 +1,7 @@
 //! Saves a run's faults and findings. `authority.rs` decides where they count, and `ledger/findings/` merges them.
 
+use std::collections::BTreeMap;
+
 use rusqlite::Result as Sqlite;
 
 use super::authority::merge_scope;
@@ -9,30 +11,35 @@ use crate::audit::Audited;
 use crate::audit::fault::Fault;
 use crate::audit::fault::negative::NegativeChildren;
 use crate::audit::words::job_name;
+use crate::doctor::{Problem, wrong_count};
 use crate::fsm::state::State;
 use crate::ledger::alarms::{self, OpenAlarms};
-use crate::ledger::findings::{self, FaultRow, FindingBatch, MergedJob, Side};
+use crate::ledger::findings::{self, FindingBatch, MergedJob, Side};
 use crate::ledger::handover::CountHandover;
-use crate::ledger::job_ids::JobIds;
-use crate::ledger::reader::gaps::state_before;
-use crate::types::{Index, Version};
+use crate::ledger::store;
+use crate::ledger::store::fault::FaultRow;
+use crate::ledger::store::job_ids::JobIds;
+use crate::types::{Index, JobKey, Version};
 
 #[derive(Default)]
 pub(super) struct FindingWriter {
-    /// This serves only the first findings of a run, because the ledger then has what it shows.
+    /// This compares the run's first state with the ledger's last one before it. It serves only the first findings of a
+    /// run, because the ledger then has what it shows.
     handover: CountHandover,
     /// True if the ledger ends with the findings of this run, so that the next commit needs only their changes.
     pub is_up_to_date: bool,
     /// The next commit gives these warnings.
     pub warnings: Vec<String>,
+    /// The problem of each fault that was open at the last commit.
+    open_problems: BTreeMap<JobKey, Problem>,
 }
 
 impl FindingWriter {
     /// Takes the run's first state.
     pub fn prepare_handover(&mut self, run: &Run<'_>, state: &State) -> Sqlite<()> {
         let base = run.ranges.base;
-        let known = state_before(run.conn(), base)?;
-        self.handover = CountHandover::new(known, base, state, run.copy.reconstruction.between(known, base));
+        let last_state = store::states::before(run.conn(), base)?;
+        self.handover = CountHandover::new(last_state, base, state, run.copy.reconstruction.between(last_state, base));
         Ok(())
     }
 
@@ -54,7 +61,8 @@ impl FindingWriter {
         alarms::mark_known(run.conn(), audited, last, |fault| is_stored(fault, &merged))
     }
 
-    /// With the `version` of Nomad, this also saves the problems that `doctor` makes of the faults.
+    /// Merges a batch with the ledger's rows, and gives its faults what only the ledger knows. With the `version` of Nomad,
+    /// this also saves the problems that `doctor` makes of the faults.
     pub fn write(&mut self, run: &Run<'_>, batch: &mut FindingBatch<'_>, version: Option<Version>) -> Sqlite<()> {
         if !run.ranges.has_base {
             return Ok(());
@@ -70,6 +78,25 @@ impl FindingWriter {
         Ok(())
     }
 
+    pub fn open_problems(&self) -> impl Iterator<Item = &Problem> {
+        self.open_problems.values()
+    }
+
+    /// Renews the problems of the open faults after a batch was written, and returns those of the healed ones.
+    pub fn renew_problems(&mut self, batch: &mut FindingBatch<'_>, version: Version) -> Vec<Problem> {
+        self.open_problems.retain(|job, _| batch.changed.is_some_and(|changed| !changed.jobs.contains(job)));
+        let mut healed = Vec::new();
+        for fault in &mut batch.audited.faults {
+            fault.reconsider_upgrade(version);
+            if fault.wrong_now {
+                self.open_problems.insert(fault.key(), wrong_count::problem(fault));
+            } else {
+                healed.push(wrong_count::problem(fault));
+            }
+        }
+        healed
+    }
+
     fn merge_and_write(&mut self, run: &Run<'_>, batch: &mut FindingBatch<'_>, version: Option<Version>) -> Sqlite<()> {
         let conn = run.conn();
         let jobs = batch.job_ids();
@@ -77,6 +104,7 @@ impl FindingWriter {
         let mut merged = findings::merge(conn, batch, &jobs, &scope)?;
         self.is_up_to_date =
             scope.authority.side_at(run.ranges.end) == Some(Side::Run) && run.ledger_resumes()?.is_none();
+        // A run that continues the ledger from a new snapshot checks whether the errors have changed in between.
         if self.is_up_to_date && run.ranges.first_state == Some(run.ranges.base) && !run.has_committed {
             for fault in batch.audited.faults.iter().filter(|fault| is_stored(fault, &merged)) {
                 self.warnings.extend(self.handover.unexplained_changes(conn, fault)?);
@@ -106,10 +134,8 @@ fn removal_warning(fault: &FaultRow) -> String {
     )
 }
 
-/// `merged` must be in order of job.
+/// Returns true if the merging has joined a fault of the run to a stored one. `merged` must be in order of job.
 fn is_stored(fault: &Fault, merged: &[MergedJob]) -> bool {
-    let position = merged.binary_search_by_key(&Some(&fault.key()), |one| one.job.as_ref());
-    let mut faults =
-        position.ok().and_then(|position| merged.get(position)).into_iter().flat_map(|job| &job.merged.faults);
-    faults.any(|merged| merged.id.is_some() && merged.contains(fault.since.at.index))
+    let Ok(position) = merged.binary_search_by_key(&Some(&fault.key()), |job| job.job.as_ref()) else { return false };
+    merged[position].merged.faults.iter().any(|row| row.id.is_some() && row.contains(fault.since.at.index))
 }

@@ -7,24 +7,26 @@ use crate::cluster::acts::TargetKind;
 use crate::cluster::acts::object::{ClusterObject, ObjectKind};
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
-use crate::ledger::act_row::save_name;
+use crate::ledger::store;
+use crate::ledger::store::name::NameRow;
 use crate::rows;
 
 pub(super) fn write_snapshot_names(run: &Run<'_>, state: &State) -> Sqlite<()> {
     let Some(bodies) = run.copy.bodies else { return Ok(()) };
-    let save = |kind, namespace: &str, id: &str, name: &str| {
-        save_name(run.conn(), kind, namespace, id, if name == id { "" } else { name })
-    };
     // A row that cannot be read keeps only its ID.
     for (id, row) in rows::all(TableName::Nodes, state) {
-        save(TargetKind::Node, "", &id.key.id, row.build(bodies).unwrap_or_default().text("Name"))?;
+        save(run, TargetKind::Node, "", &id.key.id, row.build(bodies).unwrap_or_default().text("Name"))?;
     }
     // Tokens have a table of their own, and a ledger keeps no registrations of services.
     for &kind in ObjectKind::ALL.iter().filter(|kind| !matches!(kind, ObjectKind::Token | ObjectKind::Service)) {
         for (id, row) in rows::all(kind.table(), state) {
             let ClusterObject { key, name, .. } = ClusterObject::new(kind, &id.key, row.build(bodies).ok().as_ref());
-            save(TargetKind::Object(kind), &key.namespace, &key.id, &name)?;
+            save(run, TargetKind::Object(kind), &key.namespace, &key.id, &name)?;
         }
     }
     Ok(())
+}
+
+fn save(run: &Run<'_>, kind: TargetKind, namespace: &str, id: &str, name: &str) -> Sqlite<()> {
+    store::name::add(run.conn(), &NameRow { kind, namespace, id, name: if name == id { "" } else { name } })
 }

@@ -1,10 +1,11 @@
-//! Decides for each range of indexes whether a run keeps, adds or replaces the ledger's rows.
+//! Decides for each range of indexes whether a run keeps, adds or replaces the ledger's rows. A *run* merges one copy of
+//! the log into the ledger.
 //!
 //! Counts are the same from every copy that can replay an entry, so they are only ever filled in. Acts have more detail
 //! if their copy began earlier. The copy with the older state supplies them, and then the one with the older first
 //! entry. That ranking does not depend on the order in which copies arrive, so the ledger's acts do not either.
 //!
-//! `replay.rs` overrides the plan for an entry that differs from the ledger's, and after a correction.
+//! `decision.rs` overrides the plan for an entry that differs from the ledger's, and after a correction.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -39,7 +40,9 @@ impl RangeActions {
 /// The copy with the lower rank knows more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct CopyRank {
+    /// The index of the copy's oldest state.
     pub base: Index,
+    /// The index of its first entry.
     pub first: Index,
 }
 
@@ -75,6 +78,7 @@ pub(super) struct RangePlan(BTreeMap<Index, RangeActions>);
 
 impl RangePlan {
     pub fn new(stored: &StoredRanges, copy: CopyRange) -> Self {
+        // The actions can change only where one of the ranges begins or ends.
         let gaps = stored.count_gaps.iter().map(|gap| gap.first_index..=gap.last_index);
         let ranges =
             stored.sources.iter().map(|source| source.entries.clone()).chain(gaps).chain([stored.entries.clone()]);
@@ -82,7 +86,7 @@ impl RangePlan {
         edges.extend(ranges.flat_map(|range| [*range.start(), range.end().next()]));
         let better = BetterSources::new(&stored.sources, copy.rank);
         let mut planned: Vec<_> =
-            edges.range(copy.rank.first..).map(|&first| (first, decide(stored, &better, copy, first))).collect();
+            edges.range(copy.rank.first..).map(|&first| (first, actions_at(stored, &better, copy, first))).collect();
         planned.dedup_by_key(|(_, actions)| *actions);
         RangePlan(planned.into_iter().collect())
     }
@@ -95,20 +99,22 @@ impl RangePlan {
 /// The entries whose acts came from a copy that knew at least as much as this one.
 struct BetterSources {
     ranked: EntryRanges,
+    /// These entries came from a copy whose rank is at least as good.
     /// What an older schema recorded counts only where this copy has no state.
     migrated: EntryRanges,
 }
 
 impl BetterSources {
-    fn new(sources: &[StoredSource], own: CopyRank) -> Self {
+    fn new(sources: &[StoredSource], this_copy: CopyRank) -> Self {
         let entries = |source: &StoredSource| source.entries.clone();
-        let ranked = sources.iter().filter(|source| source.rank.is_some_and(|rank| rank <= own)).map(entries);
+        let ranked = sources.iter().filter(|source| source.rank.is_some_and(|rank| rank <= this_copy)).map(entries);
         let migrated = sources.iter().filter(|source| source.rank.is_none()).map(entries);
         BetterSources { ranked: ranked.collect(), migrated: migrated.collect() }
     }
 }
 
-fn decide(stored: &StoredRanges, better: &BetterSources, copy: CopyRange, index: Index) -> RangeActions {
+/// Returns the actions for the range that begins at `index`.
+fn actions_at(stored: &StoredRanges, better: &BetterSources, copy: CopyRange, index: Index) -> RangeActions {
     let is_replayed = index > copy.state;
     let knows_more = !better.ranked.contains(index) && (is_replayed || !better.migrated.contains(index));
     match stored.coverage_at(index) {

@@ -1,10 +1,10 @@
-//! Decides for which entries the doctor of this run knows best, and saves its problems and observations there.
+//! Decides for which entries the doctor of this run knows best, and saves its problems and *observations* there. The
+//! observations are the changes in the health of jobs and nodes, and in the descriptions of problems.
 //!
 //! `problems/merge.rs` has an overview of how they are joined to the ledger's.
 
 mod chain;
 mod merge;
-mod signs;
 mod unseen;
 mod weighing;
 
@@ -12,24 +12,22 @@ use std::collections::{HashMap, HashSet};
 
 use rusqlite::Result as Sqlite;
 
-use super::health;
-use super::problem_rows::outlasts;
+use self::merge::MergedObjects;
+use self::unseen::ProblemForecast;
+use self::weighing::EndedProblems;
+use super::commit::Observations;
 use super::run::Run;
 use crate::doctor::{Problem, ProblemRevision, RecordedProblems, StatusChange};
-use crate::ledger::reader::gaps::state_before;
-use crate::ledger::reader::problems::problem_at;
-use crate::ledger::revisions;
-use crate::ledger::sql::{CachedQueries, indexes};
+use crate::ledger::store;
+use crate::ledger::store::problem::outlasts;
 use crate::ledger::unrecorded::Unrecorded;
 use crate::types::Index;
-use merge::MergedObjects;
-pub(super) use unseen::ProblemForecast;
-use weighing::EndedProblems;
 
 #[derive(Default)]
 pub(super) struct ProblemWriter {
     /// The entry of a checkpoint whose doctor knew more than this run's does, even if this log has more entries.
     pub kept_through: Option<Index>,
+    /// This is `None` until a commit of this run has saved problems.
     saved: Option<SavedProblems>,
     ended: EndedProblems,
     revisions: PendingRows<ProblemRevision>,
@@ -38,6 +36,7 @@ pub(super) struct ProblemWriter {
 
 /// What the last commit saved.
 struct SavedProblems {
+    /// The entry after which these were the problems.
     end: Index,
     problems: Vec<Problem>,
 }
@@ -62,7 +61,8 @@ struct DueRows<T> {
 }
 
 impl<T> PendingRows<T> {
-    /// `first` is the first entry whose rows the next commit replaces, as far as that is known.
+    /// Takes the rows up to the run's end, or returns `None` if they must wait or replace nothing. `first` is the first
+    /// entry whose rows the next commit replaces, as far as that is known. `index` returns the entry of a row.
     fn take_due(
         &mut self,
         run: &Run<'_>,
@@ -77,7 +77,9 @@ impl<T> PendingRows<T> {
         let mut rows: Vec<_> = self.rows.extract_if(.., |row| index(row) <= run.ranges.end).collect();
         let first = first?;
         rows.retain(|row| index(row) >= first);
-        Some(DueRows { first: self.replaced_through.replace(run.ranges.end).map_or(first, Index::next), rows })
+        // A second call before the same commit goes on where the first has ended.
+        let first_due = self.replaced_through.replace(run.ranges.end).map_or(first, Index::next);
+        Some(DueRows { first: first_due, rows })
     }
 }
 
@@ -113,6 +115,7 @@ impl ProblemWriter {
         Some(if is_new_state { kept } else { kept.next() })
     }
 
+    /// Returns the ledger's open problems at the entry from which the run's doctor takes over, or `None` before then.
     pub fn to_adopt(&self, run: &Run<'_>) -> Sqlite<Option<RecordedProblems>> {
         let ranges = &run.ranges;
         let handed_over = match self.replaced_after(run) {
@@ -121,39 +124,44 @@ impl ProblemWriter {
             None if ranges.reaches_ledger_end(ranges.end) => ranges.end,
             None => return Ok(None),
         };
-        let sql = "SELECT json FROM problem WHERE (closed_idx IS NULL OR closed_idx > ?1) AND found_idx <= ?1";
-        let problems =
-            run.conn().rows(sql, indexes([handed_over]), |row| problem_at(row, 0).map(Problem::identified))?;
-        Ok(Some(RecordedProblems { problems, known_through: state_before(run.conn(), handed_over)?, handed_over }))
+        let problems = store::problem::open_at(run.conn(), handed_over)?.into_iter().map(Problem::identified).collect();
+        Ok(Some(RecordedProblems {
+            problems,
+            known_through: store::states::before(run.conn(), handed_over)?,
+            handed_over,
+        }))
     }
 
-    pub fn write_observations(
-        &mut self,
-        run: &Run<'_>,
-        revisions: Vec<ProblemRevision>,
-        health: Vec<StatusChange>,
-    ) -> Sqlite<()> {
-        self.revisions.rows.extend(revisions);
-        self.health.rows.extend(health);
-        // Frequent commits would leave many tiny blocks, but the handovers between two commits are far apart.
+    /// Saves the observations that are known to replace the ledger's, and keeps the others waiting.
+    pub fn write_observations(&mut self, run: &Run<'_>, observations: Observations) -> Sqlite<()> {
+        self.revisions.rows.extend(observations.revisions);
+        self.health.rows.extend(observations.health);
+        // The first call after a commit fills up the last blocks of revisions, because frequent commits would leave many
+        // tiny ones. Later calls are thousands of entries apart.
         let fills_blocks = self.revisions.replaced_through.is_none();
         let first = self.first_replaced(run, Unrecorded::Revisions);
         if let Some(due) = self.revisions.take_due(run, Unrecorded::Revisions, first, |revision| revision.at) {
-            revisions::remove(run.conn(), due.first, run.ranges.end)?;
-            revisions::add(run.conn(), due.rows, fills_blocks)?;
+            store::problem_revision::remove(run.conn(), due.first, run.ranges.end)?;
+            store::problem_revision::add(run.conn(), &due.rows, fills_blocks)?;
         }
         let first = self.first_replaced(run, Unrecorded::Health);
         if let Some(due) = self.health.take_due(run, Unrecorded::Health, first, |change| change.at.index) {
-            health::replace(run, due.first, &due.rows)?;
+            if !run.ranges.is_past_ledger(due.first) {
+                store::health::delete(run.conn(), due.first..=run.ranges.end)?;
+            }
+            for change in &due.rows {
+                store::health::insert(run.conn(), change)?;
+            }
         }
         Ok(())
     }
 
+    /// Saves the last observations before a commit, and drops those that replace nothing.
     fn finish_observations(&mut self, run: &Run<'_>) -> Sqlite<()> {
-        self.write_observations(run, Vec::new(), Vec::new())?;
+        self.write_observations(run, Observations::default())?;
         for kind in [Unrecorded::Health, Unrecorded::Revisions] {
             if self.first_replaced(run, kind) == Some(run.ranges.base) {
-                kind.filled(run.conn(), run.ranges.base, run.ranges.end)?;
+                kind.mark_recorded(run.conn(), run.ranges.base, run.ranges.end)?;
             }
         }
         self.revisions = PendingRows::default();
@@ -161,6 +169,7 @@ impl ProblemWriter {
         Ok(())
     }
 
+    /// Saves the problems before a commit. They are the open ones, and at least those that ended since the last call.
     pub fn write(&mut self, run: &Run<'_>, mut problems: Vec<Problem>, forecast: ProblemForecast<'_>) -> Sqlite<()> {
         if !run.ranges.has_base {
             return Ok(());
@@ -199,13 +208,16 @@ fn is_base_new(run: &Run<'_>) -> bool {
 
 /// Returns the names of the objects whose problems differ between two commits.
 fn changed_objects(before: &[Problem], now: &[Problem]) -> HashSet<String> {
-    let [before, now] = [before, now].map(|problems| {
-        let mut by_object: HashMap<&str, Vec<&Problem>> = HashMap::new();
-        for problem in problems {
-            by_object.entry(&problem.object).or_default().push(problem);
-        }
-        by_object
-    });
+    let before = by_object(before);
+    let now = by_object(now);
     let objects = before.keys().chain(now.keys());
     objects.filter(|object| before.get(*object) != now.get(*object)).map(|object| (*object).to_owned()).collect()
+}
+
+fn by_object(problems: &[Problem]) -> HashMap<&str, Vec<&Problem>> {
+    let mut by_object: HashMap<&str, Vec<&Problem>> = HashMap::new();
+    for problem in problems {
+        by_object.entry(&problem.object).or_default().push(problem);
+    }
+    by_object
 }

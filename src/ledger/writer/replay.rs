@@ -1,40 +1,49 @@
-//! Compares each entry of a replay with the ledger's, and hands entries and snapshots to the writers. The plan decides
-//! only for entries that have the same effect in both.
+//! Follows a replay, and writes its entries and snapshots.
+//!
+//! Each entry is compared with the ledger's, and `decision.rs` then says which rows it adds or replaces. An entry without
+//! a state waits for the next snapshot, because only that shows whether this copy knows more than the ledger's did.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use rusqlite::Result as Sqlite;
 
-use super::entries::{EntryMatch, EntryRow, KeptEntry};
+use super::decision::{
+    self, ClusterSign, Conclusion, CopyFacts, EffectComparison, EntryDecision, EntryFacts, ReplayOutcome,
+    StoredEntryFacts,
+};
+use super::effect::{self, EffectDifference};
+use super::entries::{EntryMatch, LogEntry};
 use super::plan::{RangeActions, RowAction};
-use super::run::{NEVER, Run};
+use super::run::Run;
 use super::tokens::TokenWriter;
-use super::{LedgerWriter, Written, effect, events, restart_writes};
+use super::{LedgerWriter, Written, events};
 use crate::cluster::acts::decode;
 use crate::evidence::{Damage, Evidence, Record};
 use crate::fsm::outcome::Outcome;
 use crate::fsm::state::State;
-use crate::ledger::sql::{CachedQueries, indexes};
+use crate::ledger::LedgerProblem;
+use crate::ledger::store::entry::KeptEntry;
+use crate::ledger::store::{self, NEVER};
 use crate::query::history::why::UNKNOWN_OUTCOME;
 use crate::replay::clock::EntryTime;
 use crate::replay::reconstruct::Reconstruction;
 use crate::replay::{Rebased, Replayed, Subscriber};
 use crate::types::{Index, Position, Term};
 
-/// Entries without a state wait for the next state, because that decides the rank of their copy.
+/// The entries without a state that have not been written yet.
 #[derive(Default)]
 pub(super) struct WaitingEntries {
-    rows: Vec<EntryRow>,
+    entries: Vec<LogEntry>,
     /// The last unbroken run of such entries, including those that were written ahead.
     last_range: Option<RangeInclusive<Index>>,
 }
 
 impl WaitingEntries {
-    fn push(&mut self, row: EntryRow) {
-        let continued = self.last_range.take().filter(|range| range.end().next() == row.index);
-        self.last_range = Some(continued.map_or(row.index, |range| *range.start())..=row.index);
-        self.rows.push(row);
+    fn push(&mut self, entry: LogEntry) {
+        let continued = self.last_range.take().filter(|range| range.end().next() == entry.index);
+        self.last_range = Some(continued.map_or(entry.index, |range| *range.start())..=entry.index);
+        self.entries.push(entry);
     }
 }
 
@@ -45,7 +54,7 @@ impl Subscriber for LedgerWriter<'_> {
 
     fn unreplayed(&mut self, record: &Record<'_>) {
         let message = decode(record).map(Ok);
-        self.waiting.push(EntryRow::new(record, EntryTime::of_record(record), message.as_ref()));
+        self.waiting.push(LogEntry::new(record, EntryTime::of_record(record), message.as_ref()));
         self.attempt(|writer| Ok(TokenWriter::new(&writer.run).write_requested(record)?));
         self.specs.note_unreplayed(&self.run, record);
     }
@@ -89,15 +98,14 @@ impl Subscriber for LedgerWriter<'_> {
         self.attempt(|LedgerWriter { run, states, .. }| {
             let Some(first) = damage.first else { return Ok(()) };
             let last = damage.last.unwrap_or(first).min(run.ranges.ledger_last.unwrap_or_default());
-            run.copy.is_damaged |=
-                run.conn().has("SELECT 1 FROM entry WHERE idx BETWEEN ? AND ?", indexes([first, last]))?;
+            run.copy.is_damaged |= store::entry::has_any(run.conn(), first..=last)?;
             states.is_correcting = false;
             Ok(())
         });
     }
 
     fn refreshed(&mut self, evidence: &Arc<Evidence>) {
-        self.run.copy.evidence = Some(evidence.clone());
+        self.run.copy.set_evidence(evidence);
     }
 
     fn reconstructed(&mut self, reconstruction: &Arc<Reconstruction>) {
@@ -115,6 +123,7 @@ impl LedgerWriter<'_> {
         !self.run.ranges.has_base || self.rebuild.is_undone_state(&self.run, index)
     }
 
+    /// Begins the run at a snapshot, unless a rebuild has undone that state.
     fn write_base(&mut self, state: &State, (index, term): Position) -> Written {
         if self.rebuild.is_undone_state(&self.run, index) {
             // A copy of the old cluster's log can begin after the backup.
@@ -134,6 +143,7 @@ impl LedgerWriter<'_> {
         self.write_state_after_gap(state, (index, term))
     }
 
+    /// Moves the run's end to a snapshot, and saves the waiting entries, and the snapshot's tokens and specifications.
     fn reach_snapshot(&mut self, state: &State, index: Index) -> Written {
         if self.run.ranges.end.next() < index {
             self.run.ranges.gaps.add(self.run.ranges.end.next()..=index.prev());
@@ -153,128 +163,157 @@ impl LedgerWriter<'_> {
             self.findings.prepare_handover(&self.run, state)?;
         }
         self.states.lead_to_snapshot(&self.run, self.run.ranges.end)?;
-        if self.run.conn().knows_state(self.run.ranges.end)? {
+        if store::states::is_known(self.run.conn(), self.run.ranges.end)? {
             return Ok(());
         }
         self.sources.contribute();
         Ok(self.states.write_after_gap(&mut self.run, at, state)?)
     }
 
-    fn write_replayed(&mut self, entry: &Replayed<'_>) -> Written {
-        let mut row = EntryRow::new(entry.record, EntryTime::of(entry), entry.message);
-        let at = row.index;
-        let outcome = entry.step.outcome.word();
+    fn write_replayed(&mut self, replayed: &Replayed<'_>) -> Written {
+        let mut entry = LogEntry::new(replayed.record, EntryTime::of(replayed), replayed.message);
+        let at = entry.index;
+        let outcome = replayed.step.outcome.word();
         if self.run.ranges.is_undone(at) {
-            return Ok(self.rebuild.write_entry(&self.run, &row, outcome)?);
+            return Ok(self.rebuild.write_entry(&self.run, &entry, outcome)?);
         }
-        let found = self.compare_replayed(&row, entry.state)?;
-        if matches!(found, EntryMatch::Stale) {
+        let matched = self.compare_replayed(&entry, replayed.state)?;
+        if matches!(matched, EntryMatch::Stale) {
             self.run.ranges.stale.add(at..=at);
             return Ok(());
         }
         self.run.ranges.end = at;
         self.sources.reach_entry(at, Some(at.prev()));
-        let actions = self.decide_replayed(entry, &row, &found)?;
-        if actions.entries != RowAction::Keep {
+        let decision = self.decide_replayed(replayed, &entry, &matched)?;
+
+        let writes_counts = decision.actions.entries != RowAction::Keep;
+        if writes_counts {
             self.states.prepare_state(&self.run, at)?;
         }
-        self.write_entry(&mut row, &found, actions, outcome, entry.detail())?;
-        let was_replayed = found.kept().is_some_and(KeptEntry::is_replayed);
-        if actions.entries != RowAction::Keep {
-            self.states.write_changes(&mut self.run, entry)?;
-            if was_replayed {
+        self.write_entry(&mut entry, &matched, decision.actions, outcome, replayed.detail())?;
+        if writes_counts {
+            self.states.write_changes(&mut self.run, replayed)?;
+            if matched.kept().is_some_and(KeptEntry::is_replayed) {
                 self.run.ranges.replaced.add(at..=at);
             }
         }
-        TokenWriter::new(&self.run).write_changed(entry)?;
-
-        // JSON can hide the secrets in a specification, so the server's own bytes win unless the copies disagree.
-        let mut specs = actions.entries;
-        if found.is_variant() && !self.run.copy.is_json() && actions.acts != RowAction::Keep {
-            row.replace_bytes(self.run.conn())?;
-            specs = RowAction::Replace;
-        } else if found.is_variant() && !was_replayed && !matches!(entry.step.outcome, Outcome::Refused(_)) {
-            specs = RowAction::Keep;
+        TokenWriter::new(&self.run).write_changed(replayed)?;
+        if decision.replaces_bytes {
+            entry.replace_bytes(self.run.conn())?;
         }
-        Ok(self.specs.write_entry(&self.run, entry, specs)?)
+        Ok(self.specs.write_entry(&self.run, replayed, decision.specs)?)
     }
 
-    fn compare_replayed(&mut self, row: &EntryRow, state: &State) -> Result<EntryMatch, crate::ledger::LedgerProblem> {
+    fn compare_replayed(&mut self, entry: &LogEntry, state: &State) -> Result<EntryMatch, LedgerProblem> {
         let LedgerWriter { run, cluster, .. } = self;
         // The entries after an overwritten one were overwritten too.
-        if run.ranges.end < row.index.prev() && run.ranges.stale.contains(row.index.prev()) {
+        if run.ranges.end < entry.index.prev() && run.ranges.stale.contains(entry.index.prev()) {
             return Ok(EntryMatch::Stale);
         }
         if !cluster.is_certain {
             cluster.note_id(run, state)?;
         }
-        let found = row.compare(run, cluster, row.term.max(run.copy.last_term))?;
-        if found.is_variant() {
-            cluster.check_variant(run, state, row.index)?;
+        let matched = entry.compare(run, cluster, entry.term.max(run.copy.last_term))?;
+        if matched.is_variant() {
+            cluster.check_variant(run, state, entry.index)?;
         }
-        Ok(found)
+        Ok(matched)
     }
 
-    /// The plan knows only ranges. It cannot foresee an entry whose content differs, or the counts that follow it.
-    fn decide_replayed(&mut self, entry: &Replayed<'_>, row: &EntryRow, found: &EntryMatch) -> Sqlite<RangeActions> {
-        let Some(kept) = found.kept() else { return Ok(RangeActions::ADD) };
-        if found.is_variant() && matches!(entry.step.outcome, Outcome::Undecodable(_) | Outcome::Empty) {
-            self.cluster.doubt_entry(row.index);
-            self.run.copy.is_damaged = true;
-            self.states.is_correcting = false;
-            return Ok(RangeActions::KEEP);
-        }
-        self.disagreement.has_variant |= found.is_variant();
-        if self.states.is_correcting || (found.is_variant() && !kept.is_replayed()) {
-            return Ok(RangeActions::REPLACE);
-        }
-        if self.disagreement.is_explained || !kept.is_replayed() {
-            return self.sources.planned_actions(&self.run);
-        }
-        if let Some(difference) = effect::difference(self.run.conn(), entry, kept)? {
-            if self.disagreement.has_variant {
-                self.cluster.doubt_entry(row.index);
+    /// Gathers the facts for the decision about an entry, and remembers what that has shown.
+    fn decide_replayed(
+        &mut self,
+        replayed: &Replayed<'_>,
+        entry: &LogEntry,
+        matched: &EntryMatch,
+    ) -> Sqlite<EntryDecision> {
+        let mut stored = None;
+        let mut difference = None;
+        if let Some(kept) = matched.kept() {
+            if kept.is_replayed() {
+                difference = effect::difference(self.run.conn(), replayed, kept)?;
             }
-            self.disagreement.note_difference(&self.run, entry, kept, difference)?;
-            if self.disagreement.is_explained {
-                return self.sources.planned_actions(&self.run);
-            }
-            return Ok(RangeActions::REPLACE);
+            let effect = match difference {
+                None if kept.is_replayed() => EffectComparison::Same,
+                None => EffectComparison::Unknown,
+                Some(_) if self.disagreement.explains_difference(&self.run, kept)? => EffectComparison::Explained,
+                Some(_) => EffectComparison::Unexplained,
+            };
+            let planned = self.sources.planned_actions(&self.run)?;
+            stored = Some(StoredEntryFacts { has_other_bytes: matched.is_variant(), effect, planned });
         }
-        self.cluster.is_likely |= found.is_variant() && row.identifies_cluster();
-        // The ledger's acts may have come from JSON, which knows less than a server's own log.
-        if self.disagreement.has_variant && self.run.is_trusted() && !self.run.copy.is_json() {
-            return Ok(RangeActions::REPLACE_ACTS);
-        }
-        self.sources.planned_actions(&self.run)
+        let outcome = match replayed.step.outcome {
+            Outcome::Undecodable(_) | Outcome::Empty => ReplayOutcome::Unreadable,
+            Outcome::Refused(_) => ReplayOutcome::Refused,
+            _ => ReplayOutcome::Other,
+        };
+        let identifies_cluster = entry.identifies_cluster();
+        let decision = decision::decide(EntryFacts { stored, outcome, identifies_cluster, copy: self.copy_facts() });
+
+        self.disagreement.has_other_bytes |= matched.is_variant() && decision.conclusion != Conclusion::CopyIsDamaged;
+        self.note_conclusions(decision, replayed, difference);
+        Ok(decision)
     }
 
+    fn copy_facts(&self) -> CopyFacts {
+        CopyFacts {
+            is_json: self.run.copy.is_json,
+            is_trusted: self.run.is_trusted(),
+            has_other_bytes: self.disagreement.has_other_bytes,
+            has_explained_difference: self.disagreement.has_explained_difference,
+            is_correcting: self.states.is_correcting,
+        }
+    }
+
+    fn note_conclusions(
+        &mut self,
+        decision: EntryDecision,
+        replayed: &Replayed<'_>,
+        difference: Option<EffectDifference>,
+    ) {
+        match (decision.conclusion, difference) {
+            (Conclusion::CopyIsDamaged, _) => {
+                self.run.copy.is_damaged = true;
+                self.states.is_correcting = false;
+            }
+            (Conclusion::DifferenceIsExplained, _) => self.disagreement.has_explained_difference = true,
+            (Conclusion::Disputed, Some(difference)) => self.disagreement.note_disputed(replayed, difference),
+            (Conclusion::Disputed | Conclusion::Nothing, _) => {}
+        }
+        match decision.cluster {
+            ClusterSign::LikelySame => self.cluster.is_likely = true,
+            ClusterSign::Doubtful => self.cluster.doubt_entry(replayed.record.index),
+            ClusterSign::Nothing => {}
+        }
+    }
+
+    /// Writes an entry's own row, and makes room for its acts, as far as the `actions` say so.
     fn write_entry(
         &mut self,
-        row: &mut EntryRow,
-        found: &EntryMatch,
+        entry: &mut LogEntry,
+        matched: &EntryMatch,
         actions: RangeActions,
         outcome: &str,
         detail: Option<String>,
     ) -> Sqlite<()> {
-        self.sources.prove(row.proves);
-        self.disagreement.shares_bytes |= matches!(found, EntryMatch::Same(_)) && row.is_command();
+        self.sources.prove(entry.proves);
+        self.disagreement.shares_bytes |= matches!(matched, EntryMatch::Same(_)) && entry.is_command();
         let Run { ledger, details, .. } = &mut self.run;
-        if let Some(kept) = found.kept() {
-            details.share_time(&ledger.conn, row, kept)?;
+        if let Some(kept) = matched.kept() {
+            details.share_time(&ledger.conn, entry, kept)?;
         }
         if actions.acts != RowAction::Keep {
-            if found.is_variant() {
-                details.keep_sender(&ledger.conn, row.index)?;
+            if matched.is_variant() {
+                details.keep_sender(&ledger.conn, entry.index)?;
             }
             self.sources.contribute();
-            events::take_over_acts(&mut self.run, row.index)?;
+            events::take_over_acts(&mut self.run, entry.index)?;
         }
         if actions.entries != RowAction::Keep {
-            row.insert(&self.run, outcome, detail)?;
+            store::entry::put(self.run.conn(), &entry.to_row(&self.run.copy.types, outcome, detail))?;
         }
-        if let Some(label) = &row.restart_label {
-            restart_writes::write(self.run.conn(), row.index, label)?;
+        if let Some(label) = &entry.restart_label {
+            store::restart_write::add(self.run.conn(), entry.index, label)?;
         }
         Ok(())
     }
@@ -283,31 +322,31 @@ impl LedgerWriter<'_> {
     pub(super) fn write_waiting(&mut self, next_state: Option<Index>) -> Written {
         let base = next_state.unwrap_or(NEVER);
         self.sources.lead_to(base);
-        let mut waiting = std::mem::take(&mut self.waiting).rows;
-        for row in waiting.extract_if(.., |row| self.run.ranges.is_undone(row.index)) {
-            self.rebuild.write_entry(&self.run, &row, UNKNOWN_OUTCOME)?;
+        let mut waiting = std::mem::take(&mut self.waiting).entries;
+        for entry in waiting.extract_if(.., |entry| self.run.ranges.is_undone(entry.index)) {
+            self.rebuild.write_entry(&self.run, &entry, UNKNOWN_OUTCOME)?;
         }
-        for rows in waiting.chunk_by_mut(|a, b| a.index.next() == b.index) {
-            let Some(&EntryRow { index: last, term, .. }) = rows.last() else { continue };
-            // Only entries that lead to a snapshot are as uncertain as the log's end.
+        for unbroken in waiting.chunk_by_mut(|a, b| a.index.next() == b.index) {
+            let Some(&LogEntry { index: last, term, .. }) = unbroken.last() else { continue };
+            // The log's later terms speak for these entries only if they lead to the snapshot without a gap.
             let last_term = if last == base { term.max(self.run.copy.last_term) } else { term };
-            for row in rows {
-                let found = row.compare(&mut self.run, &mut self.cluster, last_term)?;
-                if matches!(found, EntryMatch::Stale) {
-                    self.run.ranges.stale.add(row.index..=last);
+            for entry in unbroken {
+                let matched = entry.compare(&mut self.run, &mut self.cluster, last_term)?;
+                if matches!(matched, EntryMatch::Stale) {
+                    self.run.ranges.stale.add(entry.index..=last);
                     break;
                 }
-                self.sources.reach_entry(row.index, Some(base));
-                let actions = match found {
+                self.sources.reach_entry(entry.index, Some(base));
+                let actions = match matched {
                     EntryMatch::New => RangeActions::ADD,
                     EntryMatch::Same(_) => self.sources.planned_actions(&self.run)?,
-                    EntryMatch::Variant(ref kept) if self.may_name_sender(row.index, kept)? => {
-                        row.replace_bytes(self.run.conn())?;
+                    EntryMatch::Variant(ref kept) if self.may_name_sender(entry.index, kept)? => {
+                        entry.replace_bytes(self.run.conn())?;
                         RangeActions::REPLACE_ACTS
                     }
                     EntryMatch::Variant(_) | EntryMatch::Stale => RangeActions::KEEP,
                 };
-                self.write_entry(row, &found, actions, UNKNOWN_OUTCOME, None)?;
+                self.write_entry(entry, &matched, actions, UNKNOWN_OUTCOME, None)?;
             }
         }
         Ok(())
@@ -315,10 +354,10 @@ impl LedgerWriter<'_> {
 
     /// Returns true if the ledger may have this entry only from JSON that has hidden its sender's secret.
     fn may_name_sender(&self, entry: Index, kept: &KeptEntry) -> Sqlite<bool> {
-        if self.run.copy.is_json() || kept.is_replayed() {
+        if self.run.copy.is_json || kept.is_replayed() {
             return Ok(false);
         }
-        self.run.conn().has("SELECT 1 FROM event WHERE idx = ? AND sender_kind = 'unknown_token'", indexes([entry]))
+        store::event::has_unknown_token_at(self.run.conn(), entry)
     }
 
     /// Writes the entries without a state before the next state is known, and returns false if that is not possible.
@@ -326,13 +365,13 @@ impl LedgerWriter<'_> {
     /// rebuilt.
     pub(super) fn write_waiting_ahead(&mut self) -> Sqlite<bool> {
         let ranges = &self.run.ranges;
-        let is_new = |row: &EntryRow| ranges.is_past_ledger(row.index) && !ranges.is_undone(row.index);
-        if (!ranges.has_base && ranges.ledger_last.is_some()) || !self.waiting.rows.iter().all(is_new) {
+        let is_new = |entry: &LogEntry| ranges.is_past_ledger(entry.index) && !ranges.is_undone(entry.index);
+        if (!ranges.has_base && ranges.ledger_last.is_some()) || !self.waiting.entries.iter().all(is_new) {
             return Ok(false);
         }
-        for mut row in std::mem::take(&mut self.waiting.rows) {
-            self.sources.reach_entry(row.index, None);
-            self.write_entry(&mut row, &EntryMatch::New, RangeActions::ADD, UNKNOWN_OUTCOME, None)?;
+        for mut entry in std::mem::take(&mut self.waiting.entries) {
+            self.sources.reach_entry(entry.index, None);
+            self.write_entry(&mut entry, &EntryMatch::New, RangeActions::ADD, UNKNOWN_OUTCOME, None)?;
         }
         Ok(true)
     }

@@ -1,9 +1,10 @@
-//! Compares the rules of a replay with those of the ledger's last entries.
+//! Compares the *rules* of a replay, which are the version of Nomad that it follows, with those of the ledger's last
+//! entries.
 
 use rusqlite::Connection;
 
-use crate::ledger::LedgerProblem;
-use crate::ledger::sql::CachedQueries;
+use crate::ledger::store::meta::MetaKey;
+use crate::ledger::{LedgerProblem, store};
 use crate::replay::rules::{Chosen, RulesFrom};
 use crate::types::Version;
 
@@ -14,23 +15,24 @@ pub(super) enum RulesFit {
     Vaguer,
     /// The log rules out the ledger's version without showing an upgrade: it is older, or shows more.
     Sharper,
-    /// An upgrade, or `--rules`.
+    /// The servers were upgraded, or `--rules` names another version.
     Other,
 }
 
 pub(super) struct RunRules {
     pub name: String,
     pub fit: RulesFit,
-    /// The ledger notes where these rules begin.
-    pub has_section: bool,
+    /// True once the run has saved the snapshot at which these rules begin.
+    pub has_marked_start: bool,
     /// If the version is a guess, these versions would answer differently.
     pub rivals_of_guess: Option<String>,
+    /// The version of the ledger's last entries.
     kept: Option<Version>,
 }
 
 impl RunRules {
     pub fn new(conn: &Connection, name: String) -> Result<Self, LedgerProblem> {
-        let kept = conn.meta("rules")?.unwrap_or_else(|| name.clone());
+        let kept = store::meta::get(conn, MetaKey::Rules)?.unwrap_or_else(|| name.clone());
         // No upgrade leads to or from rules that no release has.
         let is_release = |rules: &str| rules.starts_with(|c: char| c.is_ascii_digit());
         if is_release(&kept) != is_release(&name) {
@@ -38,7 +40,7 @@ impl RunRules {
             return Err(std::io::Error::other(text).into());
         }
         let fit = if kept == name { RulesFit::Same } else { RulesFit::Other };
-        Ok(RunRules { name, fit, has_section: false, rivals_of_guess: None, kept: kept.parse().ok() })
+        Ok(RunRules { name, fit, has_marked_start: false, rivals_of_guess: None, kept: kept.parse().ok() })
     }
 
     /// Two copies of one log rarely narrow the version down alike, so another name alone is no upgrade.

@@ -1,4 +1,5 @@
-//! What the writers of all kinds of rows know of a run: its copy of the log, and the ranges that it has written.
+//! A *run* merges one copy of the log into the ledger. This file has what all writers know of it, which is that copy and
+//! the ranges that it has written so far.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -10,15 +11,11 @@ use super::removal::RemovedEntries;
 use super::rules::{RulesFit, RunRules};
 use crate::entry::message_type::MessageTypes;
 use crate::evidence::Evidence;
-use crate::ledger::sql::{CachedQueries, index, indexes};
 use crate::ledger::unrecorded::Unrecorded;
-use crate::ledger::{Durability, Ledger, LedgerProblem};
+use crate::ledger::{Durability, Ledger, LedgerProblem, store};
 use crate::replay::reconstruct::Reconstruction;
 use crate::rows::Bodies;
 use crate::types::{Index, Term};
-
-/// This is the highest index that SQLite can store, and so is later than every entry.
-pub(super) const NEVER: Index = Index(i64::MAX.unsigned_abs());
 
 pub(super) struct Run<'b> {
     pub ledger: Ledger,
@@ -27,29 +24,33 @@ pub(super) struct Run<'b> {
     pub ranges: RunRanges,
     pub removed: RemovedEntries,
     pub details: EntryDetails,
+    /// The times and senders that the next commit copies to other rows.
     pub has_committed: bool,
     /// SQLite's count of changed rows at the last commit.
     committed_changes: u64,
 }
 
-/// A writer that [`Ledger::writer`] has made knows only the types.
+/// The copy of the log that a run replays. A writer that [`Ledger::writer`] has made knows only the types.
 #[derive(Default)]
 pub(super) struct LogCopy<'b> {
     pub types: MessageTypes,
     /// The entries' bodies, which are needed to read tokens, names and specifications.
     pub bodies: Option<&'b dyn Bodies>,
     pub evidence: Option<Arc<Evidence>>,
+    /// The counts that were worked out for the entries without a state.
     pub reconstruction: Arc<Reconstruction>,
     /// The term of the log's last entry.
     pub last_term: Term,
     /// True if the log has lost an entry that the ledger has.
     pub is_damaged: bool,
+    /// True if the log was printed as JSON, and so has other bytes than its server wrote.
+    pub is_json: bool,
 }
 
 impl LogCopy<'_> {
-    /// Returns true if the log was printed as JSON, and so has other bytes than its server wrote.
-    pub fn is_json(&self) -> bool {
-        self.evidence.as_ref().is_some_and(|evidence| evidence.log.facts().json.is_some())
+    pub fn set_evidence(&mut self, evidence: &Arc<Evidence>) {
+        self.is_json = evidence.log.facts().json.is_some();
+        self.evidence = Some(evidence.clone());
     }
 }
 
@@ -123,6 +124,7 @@ impl Run<'_> {
         &self.ledger.conn
     }
 
+    /// Returns true if anything was written since the last commit.
     pub fn has_changes(&self) -> bool {
         self.ledger.is_migrating || self.conn().total_changes() != self.committed_changes
     }
@@ -138,16 +140,13 @@ impl Run<'_> {
     }
 
     /// Returns true if an older schema left this out for entries after the base.
-    pub fn ledger_lacks(&self, what: Unrecorded) -> bool {
-        what.through(self.conn()).is_ok_and(|last| last.is_some_and(|last| last > self.ranges.base))
+    pub fn ledger_lacks(&self, kind: Unrecorded) -> bool {
+        kind.reaches(self.conn(), self.ranges.base.next()).unwrap_or(false)
     }
 
     /// Returns the index from which the ledger knows later states than this run, or `None` if it knows none.
     pub fn ledger_resumes(&self) -> Sqlite<Option<Index>> {
-        let sql = "SELECT min(idx) FROM (
-                       SELECT min(idx) AS idx FROM snapshot WHERE idx > ?1
-                       UNION ALL SELECT min(idx) - 1 FROM entry WHERE idx > ?1 AND outcome != 'unknown')";
-        Ok(self.conn().value(sql, indexes([self.ranges.end]))?.map(index))
+        store::states::resumption_after(self.conn(), self.ranges.end)
     }
 
     pub fn commit(&mut self, durability: Durability) -> Result<(), LedgerProblem> {
@@ -177,6 +176,7 @@ impl IndexRanges {
         self.0.iter().rev().any(|range| range.contains(&index))
     }
 
+    /// Returns the lowest index of the set that is greater than `index`.
     pub fn first_after(&self, index: Index) -> Option<Index> {
         self.0.iter().find(|range| *range.end() > index).map(|range| index.next().max(*range.start()))
     }

@@ -24,14 +24,14 @@ use std::ops::RangeInclusive;
 
 use rusqlite::Result as Sqlite;
 
-use super::restart_writes;
+use self::job::JobStretches;
+use self::rows::DueRow;
+use self::stretch::{KnownStretch, job_key};
 use super::run::Run;
+use crate::ledger::store;
 use crate::query::history::StretchAct;
 use crate::query::history::revisions::{SummaryRevision, SummaryRevisions};
 use crate::types::{Index, JobKey};
-use job::JobStretches;
-use rows::DueRow;
-use stretch::{KnownStretch, job_key};
 
 #[derive(Default)]
 pub(super) struct StretchWriter {
@@ -65,6 +65,7 @@ impl StretchWriter {
         self.save_revisions(run, std::mem::take(&mut revisions.superseded))
     }
 
+    /// Saves the revisions that were superseded by an entry whose acts this run supplies.
     fn save_revisions(&mut self, run: &Run<'_>, mut revisions: Vec<SummaryRevision>) -> Sqlite<()> {
         revisions.retain(|revision| run.ranges.supplied.contains(revision.superseded));
         if revisions.is_empty() {
@@ -74,7 +75,7 @@ impl StretchWriter {
         for revision in revisions {
             let job = jobs.get(&job_key(&revision.act));
             if !job.is_some_and(|job| job.has_start_of(&revision, run.ranges.base)) {
-                rows::insert_revision(run, &revision)?;
+                store::event::stretches::insert_revision(run.conn(), &revision)?;
             }
         }
         Ok(())
@@ -111,7 +112,7 @@ impl StretchWriter {
         for stretch in found {
             jobs.entry(stretch.job()).or_default().found.push(stretch);
         }
-        let last_write = restart_writes::last_write(run.conn())?;
+        let last_write = store::restart_write::last_index(run.conn())?;
         let mut due = Vec::new();
         for job in jobs.values_mut() {
             if job.may_have_changed() || last_write != self.last_write {

@@ -2,24 +2,33 @@
 //!
 //! A cluster that is rebuilt from a backup has the old one's ID, and terms that say nothing about the old ones. Only
 //! the times show which history is the current one.
+//! The entries of the other one are *undone*.
+//!
+//! A log can meet such a rebuild in three ways:
+//!
+//! - It is the new cluster's, and has the restore. The ledger's entries after the backup are undone, and so are the log's
+//!   own entries before the restore.
+//! - It is the new cluster's, and has already lost the restore. The ledger's entries are undone from the first index that
+//!   the log has certainly used again.
+//! - It is the old cluster's, and the ledger has already followed the new one. Its entries after the backup are undone.
 
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-use jiff::Timestamp;
-use rusqlite::{Connection, Result as Sqlite, params};
+use rusqlite::{Connection, Result as Sqlite};
 
-use super::entries::EntryRow;
-use super::removal::{self, UndoneReason, insert_undone};
-use super::run::{NEVER, Run};
-use super::sources;
+use super::entries::LogEntry;
+use super::removal;
+use super::run::Run;
 use crate::cluster::acts::Act;
 use crate::evidence::Log;
 use crate::fsm::state::State;
-use crate::ledger::act_row::{self, ActTable};
-use crate::ledger::sql::{CachedQueries, index, indexes, stored, time_at, time_text};
+use crate::ledger::store::times::AppendedEntry;
+use crate::ledger::store::undone::UndoneReason;
+use crate::ledger::store::{self, NEVER};
 use crate::replay::Replay;
 use crate::rows::StateRow;
-use crate::types::{Index, Term};
+use crate::types::Index;
 
 /// Writes the entries of a log that are not part of the current history: those of the new cluster before its restore,
 /// or those of the old cluster after its backup.
@@ -33,90 +42,23 @@ pub(super) struct RebuildWriter {
     after: Index,
 }
 
-#[derive(Clone, Copy, PartialEq)]
-struct Dated {
-    idx: Index,
-    term: Term,
-    time: Timestamp,
-}
-
-/// The entries of a log that have a time. A log that cannot be read has fewer, and the replay reports the error.
-fn dated(log: &dyn Log, entries: RangeInclusive<Index>) -> Vec<Dated> {
-    let mut found = Vec::new();
-    let _ = log.entries(entries, &mut |record| {
-        found.extend(record.appended_at.map(|time| Dated { idx: record.index, term: record.term, time }));
-    });
-    found
-}
-
-/// The ledger's first entry with a time that meets an SQL condition and order.
-fn kept(conn: &Connection, clause: &str, idx: Index) -> Sqlite<Option<Dated>> {
-    let sql = format!("SELECT idx, term, appended_at FROM entry WHERE appended_at NOT NULL AND {clause} LIMIT 1");
-    let rows = conn.rows(&sql, indexes([idx]), |row| {
-        let idx = index(row.get(0)?);
-        let term = Term(row.get::<_, i64>(1)?.unsigned_abs());
-        Ok(time_at(row, 2)?.map(|time| Dated { idx, term, time }))
-    })?;
-    Ok(rows.into_iter().next().flatten())
-}
-
-fn kept_from(conn: &Connection, idx: Index) -> Sqlite<Option<Dated>> {
-    kept(conn, "idx >= ? ORDER BY idx", idx)
-}
-
 impl RebuildWriter {
     /// Compares a log with the ledger before the replay, and gives the run its undone entries.
     pub fn find(run: &mut Run<'_>, replay: &Replay) -> Sqlite<Self> {
-        let conn = &run.ledger.conn;
-        let evidence = &replay.evidence;
         let log = &*replay.evidence.log;
-        let newest = kept(conn, "idx <= ? ORDER BY idx DESC", NEVER)?;
-        let Some(((first, last), newest)) = log.bounds().zip(newest) else {
+        let Some(((first, last), newest)) = log.bounds().zip(store::times::last_appended(run.conn())?) else {
             return Ok(RebuildWriter::default());
         };
-        let gaps = replay.holdings.holes.iter().map(|hole| hole.last);
-        let snapshots = evidence.snapshots.iter().map(|snapshot| snapshot.info().index);
-        let mut restores: Vec<Index> = gaps.chain(snapshots).chain([first.prev()]).collect();
-        restores.sort();
-        restores.dedup();
-        for restore in restores.into_iter().filter(|idx| evidence.restored_at(*idx)) {
-            let before = dated(log, first..=restore);
-            // In one history, time does not run backwards from an entry to the same or a later one.
-            let is_foreign = |entry: Option<&Dated>| match entry {
-                Some(entry) => Ok(kept_from(conn, entry.idx)?.is_some_and(|kept| kept.time < entry.time)),
-                None => Ok::<_, rusqlite::Error>(false),
-            };
-            let restored = dated(log, restore.next()..=restore.next()).pop();
-            let is_later = restored.is_some_and(|restored| newest.time < restored.time);
-            // A test cluster can restore the backup of one that goes on running.
-            let is_successor = is_later || (restored.is_some() && kept_from(conn, restore.next())? == restored);
-            let is_new_cluster = is_successor && is_foreign(before.first())? && is_foreign(before.last())?;
-            let is_behind = is_later && restore <= newest.idx;
-            if is_new_cluster || (is_behind && before.is_empty()) {
-                run.ranges.undone = before.last().map(|last| first.min(Index(1))..=last.idx);
+        for restore in restores_in(replay, first) {
+            let before = appended_entries(log, first..=restore);
+            if is_rebuilt_at(run.conn(), log, restore, &before, newest)? {
+                run.ranges.undone = before.last().map(|last| first.min(Index(1))..=last.index);
                 return Ok(RebuildWriter { restore: Some(restore), id: None, after: restore.prev() });
             }
         }
-        // Otherwise this can be a copy of the old cluster's log, which ends before the ledger's entry at that index.
-        let Some((end, later)) = dated(log, last..=last).pop().zip(kept_from(conn, last)?.or(Some(newest))) else {
-            return Ok(RebuildWriter::default());
-        };
-        let sql = "SELECT min(first_idx) FROM source WHERE kind = 'restore' AND first_idx <= ?1
-                      AND (SELECT appended_at FROM entry WHERE idx > last_idx ORDER BY idx LIMIT 1) > ?2";
-        let restored = conn.find_index(sql, params![stored(last), time_text(end.time)])?;
-        let undone =
-            "SELECT after_idx + 1 FROM undone JOIN undone_entry ON undone = id WHERE idx = ? AND appended_at = ?";
-        let start = dated(log, first..=first).pop().unwrap_or(end);
-        let mut from = restored.or(conn.find_index(undone, params![stored(end.idx), time_text(end.time)])?);
-        // By raft's rules this log would win, or be refused.
-        if from.is_none() && end.time < later.time && later.idx <= end.idx && later.term <= end.term {
-            let common = |entry: &Dated| kept_from(conn, entry.idx).is_ok_and(|kept| kept == Some(*entry));
-            let own = dated(log, start.idx..=later.idx);
-            // After a common entry, it is a server that went back to an older log store.
-            from = (!own.iter().any(common) && !own.is_empty()).then_some(start.idx);
-        }
-        run.ranges.undone = from.map(|from| from..=NEVER);
-        Ok(RebuildWriter { after: from.unwrap_or_default().prev(), ..RebuildWriter::default() })
+        let first_undone = first_undone_of_old_cluster(run.conn(), log, first..=last, newest)?;
+        run.ranges.undone = first_undone.map(|first| first..=NEVER);
+        Ok(RebuildWriter { after: first_undone.unwrap_or_default().prev(), ..RebuildWriter::default() })
     }
 
     pub fn awaits_restore(&self) -> bool {
@@ -134,86 +76,171 @@ impl RebuildWriter {
         if run.ranges.ledger_last.is_none() {
             return Ok(());
         }
-        let Some(restore) = self.restore.take() else { return Self::follow_unseen_restore(run, state) };
+        let Some(restore) = self.restore.take() else { return follow_unseen_restore(run, state) };
         let conn = run.conn();
-        let mut after = restore.prev();
-        // A restore takes the index after the backup's, unless the new cluster has more entries than that.
-        let written = state.table_indexes().values().copied().max();
-        let is_lost = "SELECT 1 FROM event JOIN entry USING (idx)
-                        WHERE idx > ? AND idx < ? AND outcome = 'applied' AND log_type = 'LogCommand'";
-        if run.ranges.base == restore
-            && let Some(written) = written.filter(|written| *written < after)
-            && conn.has(is_lost, indexes([written, restore]))?
-        {
-            after = written;
-        }
-        let restored = run
-            .copy
-            .evidence
-            .as_ref()
-            .and_then(|evidence| dated(&*evidence.log, restore.next()..=restore.next()).pop());
-        let sql = "SELECT 1 FROM source WHERE kind = 'restore' AND last_idx = ?1
-                      AND coalesce((SELECT appended_at FROM entry WHERE idx = ?1 + 1) = ?2, 1)";
-        if conn.has(sql, params![stored(restore), restored.map(|entry| time_text(entry.time))])? {
-            let sql = "SELECT min(first_idx) - 1 FROM source WHERE kind = 'restore' AND last_idx = ?";
-            self.after = conn.find_index(sql, indexes([restore]))?.unwrap_or(after);
+        let first_entry =
+            run.copy.evidence.as_ref().and_then(|evidence| appended_entry(&*evidence.log, restore.next()));
+        let end_of_backup = end_of_backup(run, state, restore)?;
+        if store::source::has_restore(conn, restore, first_entry.map(|entry| entry.time))? {
+            // An earlier run has followed the same restore.
+            self.after = store::source::first_skipped_by(conn, restore)?.map_or(end_of_backup, Index::prev);
             return Ok(());
         }
-        self.after = after;
-        removal::undo(run, after.next(), None, UndoneReason::Restore)?;
-        sources::add_restore(run.conn(), after.next(), restore)
-    }
-
-    /// Follows a restore that the log no longer shows. Its entries, and the jobs in its first state, have indexes
-    /// at which the ledger has older entries.
-    fn follow_unseen_restore(run: &mut Run<'_>, state: &State) -> Sqlite<()> {
-        let conn = run.conn();
-        let newest = kept(conn, "idx <= ? ORDER BY idx DESC", NEVER)?;
-        let (Some(newest), Some(evidence), Some(bodies)) = (newest, &run.copy.evidence, run.copy.bodies) else {
-            return Ok(());
-        };
-        let Some((first, _)) = evidence.log.bounds() else { return Ok(()) };
-        let start = dated(&*evidence.log, first..=first).pop();
-        let Some(start) = start.filter(|start| start.time > newest.time && run.ranges.base.next() >= start.idx) else {
-            return Ok(());
-        };
-        let mut reused = Some(start.idx).filter(|first| *first <= newest.idx);
-        let made = "SELECT 1 FROM job_row WHERE idx = ? AND namespace = ? AND job = ?";
-        let oldest = conn.find_index("SELECT min(idx) FROM entry", [])?.unwrap_or_default();
-        for job in state.jobs() {
-            let at = job.job_modify_index;
-            if (oldest..=reused.unwrap_or(newest.idx)).contains(&at)
-                && !conn.has(made, params![stored(at), job.key.namespace, job.key.id])?
-            {
-                let submitted = StateRow::Job(job.clone()).build(bodies).map_or(0, |row| row.int("SubmitTime"));
-                reused = if i128::from(submitted) > newest.time.as_nanosecond() { Some(at) } else { reused };
-            }
-        }
-        let is_rebuilt = start.term < newest.term || (start.term == newest.term && reused.is_some());
-        let reason = if is_rebuilt { UndoneReason::Restore } else { UndoneReason::Replaced };
-        reused.map_or(Ok(()), |first| removal::undo(run, first, None, reason))
+        self.after = end_of_backup;
+        removal::undo(run, end_of_backup.next(), None, UndoneReason::Restore)?;
+        store::source::add_restore(run.conn(), end_of_backup.next(), restore)
     }
 
     /// Saves an entry of this log that is not part of the current history. Its acts follow, unless a copy had it before.
-    pub fn write_entry(&mut self, run: &Run<'_>, row: &EntryRow, outcome: &str) -> Sqlite<()> {
+    pub fn write_entry(&mut self, run: &Run<'_>, entry: &LogEntry, outcome: &str) -> Sqlite<()> {
         let conn = run.conn();
-        let known = "SELECT undone FROM undone_entry WHERE idx = ? AND hash = ? AND appended_at IS ?";
-        if let Some(id) = conn.value(known, params![stored(row.index), row.hash, row.appended_at.map(time_text)])? {
+        let row = entry.to_row(&run.copy.types, outcome, None);
+        if let Some(id) = store::undone::range_with(conn, &row)? {
             self.id = Some(id);
             return Ok(());
         }
-        let id = self.id.map_or_else(|| insert_undone(conn, self.after, UndoneReason::Restore), Ok)?;
+        let id = match self.id {
+            Some(id) => id,
+            None => store::undone::insert(conn, self.after, UndoneReason::Restore)?,
+        };
         self.id = Some(id);
-        row.insert_into(run, Some(id), outcome, None)
+        store::entry::insert_undone(conn, id, &row)
     }
 
-    pub fn write_acts<'a>(&self, conn: &Connection, at: Index, mut acts: impl Iterator<Item = &'a Act>) -> Sqlite<()> {
+    /// Saves the acts of an undone entry, unless the ledger has them from another copy.
+    pub fn write_acts<'a>(&self, conn: &Connection, at: Index, acts: impl Iterator<Item = &'a Act>) -> Sqlite<()> {
         let Some(id) = self.id else { return Ok(()) };
-        let is_new = "SELECT 1 FROM undone_entry WHERE undone = ?1 AND idx = ?2
-                         AND NOT EXISTS (SELECT 1 FROM undone_event WHERE undone = ?1 AND idx = ?2)";
-        if conn.has(is_new, [id, stored(at)])? {
-            acts.try_for_each(|act| act_row::insert(conn, ActTable::Undone(id), act).map(drop))?;
+        if store::undone::lacks_acts_of(conn, id, at)? {
+            for act in acts {
+                store::event::insert_undone(conn, id, act)?;
+            }
         }
         Ok(())
     }
+}
+
+/// Returns the indexes of a log's restores in order. Each lies at a hole, at a snapshot, or before the `first` entry.
+fn restores_in(replay: &Replay, first: Index) -> Vec<Index> {
+    let holes = replay.holdings.holes.iter().map(|hole| hole.last);
+    let snapshots = replay.evidence.snapshots.iter().map(|snapshot| snapshot.info().index);
+    let candidates: BTreeSet<Index> = holes.chain(snapshots).chain([first.prev()]).collect();
+    candidates.into_iter().filter(|index| replay.evidence.restored_at(*index)).collect()
+}
+
+/// Returns true if a new cluster took the place of the ledger's with this restore. `before` has the log's entries before
+/// the restore, and `newest` is the ledger's last entry with a time.
+fn is_rebuilt_at(
+    conn: &Connection,
+    log: &dyn Log,
+    restore: Index,
+    before: &[AppendedEntry],
+    newest: AppendedEntry,
+) -> Sqlite<bool> {
+    let Some(restored) = appended_entry(log, restore.next()) else { return Ok(false) };
+    let is_later = newest.time < restored.time;
+    let Some((first, last)) = before.first().zip(before.last()) else {
+        // Without earlier entries, only a restore behind the ledger's end shows a rebuild.
+        return Ok(is_later && restore <= newest.index);
+    };
+    // A test cluster can restore the backup of one that goes on running. A successor begins after the old cluster has
+    // ended, or is the one that the ledger has followed already.
+    let is_successor = is_later || store::times::first_appended_from(conn, restore.next())? == Some(restored);
+    Ok(is_successor && is_of_other_history(conn, first)? && is_of_other_history(conn, last)?)
+}
+
+/// In one history, time does not run backwards from an entry to the same or a later one.
+fn is_of_other_history(conn: &Connection, entry: &AppendedEntry) -> Sqlite<bool> {
+    Ok(store::times::first_appended_from(conn, entry.index)?.is_some_and(|kept| kept.time < entry.time))
+}
+
+/// If the log with these `entries` is a copy of the old cluster's, this returns its first undone index. Such a log ends
+/// earlier than the ledger's entry at the same index. `newest` is the ledger's last entry with a time.
+fn first_undone_of_old_cluster(
+    conn: &Connection,
+    log: &dyn Log,
+    entries: RangeInclusive<Index>,
+    newest: AppendedEntry,
+) -> Sqlite<Option<Index>> {
+    let Some(end) = appended_entry(log, *entries.end()) else { return Ok(None) };
+    if let Some(first) = store::source::first_skipped_after(conn, end.time, end.index)? {
+        return Ok(Some(first));
+    }
+    if let Some(first) = store::undone::start_of_range_with(conn, end)? {
+        return Ok(Some(first));
+    }
+    // The ledger has not seen the restore. By raft's rules this older log would win, or be refused.
+    let kept = store::times::first_appended_from(conn, end.index)?.unwrap_or(newest);
+    let would_overwrite_newer = end.time < kept.time && kept.index <= end.index && kept.term <= end.term;
+    if !would_overwrite_newer {
+        return Ok(None);
+    }
+    let start = appended_entry(log, *entries.start()).unwrap_or(end);
+    let overlap = appended_entries(log, start.index..=kept.index);
+    // After a common entry, the log is that of a server that went back to an older log store.
+    let is_common = |entry: &AppendedEntry| {
+        store::times::first_appended_from(conn, entry.index).is_ok_and(|kept| kept == Some(*entry))
+    };
+    Ok((!overlap.is_empty() && !overlap.iter().any(is_common)).then_some(start.index))
+}
+
+/// Returns the last index that the backup has. A restore takes the index after that, unless the new cluster already had
+/// more entries. Then the ledger has acts between the backup's last write and the restore.
+fn end_of_backup(run: &Run<'_>, state: &State, restore: Index) -> Sqlite<Index> {
+    if run.ranges.base == restore
+        && let Some(last_write) = state.table_indexes().values().copied().max()
+        && last_write < restore.prev()
+        && store::event::has_applied_between(run.conn(), last_write, restore)?
+    {
+        return Ok(last_write);
+    }
+    Ok(restore.prev())
+}
+
+/// Follows a restore that the log no longer shows. The log then begins later than the ledger ends. Yet its entries, or
+/// the jobs in its first state, have indexes at which the ledger has older entries.
+fn follow_unseen_restore(run: &mut Run<'_>, state: &State) -> Sqlite<()> {
+    let conn = run.conn();
+    let newest = store::times::last_appended(conn)?;
+    let (Some(newest), Some(evidence), Some(bodies)) = (newest, &run.copy.evidence, run.copy.bodies) else {
+        return Ok(());
+    };
+    let Some(start) = evidence.log.bounds().and_then(|(first, _)| appended_entry(&*evidence.log, first)) else {
+        return Ok(());
+    };
+    if start.time <= newest.time || run.ranges.base.next() < start.index {
+        return Ok(());
+    }
+    let mut first_reused = (start.index <= newest.index).then_some(start.index);
+    let oldest = store::entry::first_index(conn)?.unwrap_or_default();
+    for job in state.jobs() {
+        let at = job.job_modify_index;
+        if (oldest..=first_reused.unwrap_or(newest.index)).contains(&at)
+            && !store::job_row::has_row(conn, at, &job.key)?
+        {
+            let submitted = StateRow::Job(job.clone()).build(bodies).map_or(0, |row| row.int("SubmitTime"));
+            if i128::from(submitted) > newest.time.as_nanosecond() {
+                first_reused = Some(at);
+            }
+        }
+    }
+    let Some(first) = first_reused else { return Ok(()) };
+    // A cluster that goes on has a later term, so any other is that of a new cluster.
+    let reason = if start.term <= newest.term { UndoneReason::Restore } else { UndoneReason::Replaced };
+    removal::undo(run, first, None, reason)
+}
+
+/// Returns the entries of a log that have the leader's time. A log that cannot be read has fewer, and the replay reports
+/// the error.
+fn appended_entries(log: &dyn Log, indexes: RangeInclusive<Index>) -> Vec<AppendedEntry> {
+    let mut entries = Vec::new();
+    let _ = log.entries(indexes, &mut |record| {
+        if let Some(time) = record.appended_at {
+            entries.push(AppendedEntry { index: record.index, term: record.term, time });
+        }
+    });
+    entries
+}
+
+fn appended_entry(log: &dyn Log, index: Index) -> Option<AppendedEntry> {
+    appended_entries(log, index..=index).pop()
 }

@@ -1,59 +1,58 @@
 //! Keeps the problems of the check `wrong_count` in step with the stored faults, so that `doctor` says what `audit` says.
 
-use rusqlite::{Connection, Result as Sqlite, params};
+use rusqlite::{Connection, Result as Sqlite};
 
-use super::problem_rows::{ProblemRow, delete_problem, insert_problem};
 use super::run::Run;
 use crate::audit::fault::{DatedEntry, Fault, FaultEnd, WrongCount};
 use crate::audit::finding::{Counter, Finding, FindingKind, UNKNOWN_RESULT};
 use crate::doctor::{Mark, Problem, final_pass, wrong_count};
-use crate::ledger::findings::{FaultRow, FindingRow, MergedJob, stored_fault_time};
-use crate::ledger::reader::problems::mark;
-use crate::ledger::sql::{CachedQueries, stored};
+use crate::ledger::findings::MergedJob;
+use crate::ledger::store;
+use crate::ledger::store::fault::FaultRow;
+use crate::ledger::store::finding::FindingRow;
+use crate::ledger::store::problem::ProblemRow;
 use crate::types::{Index, Version};
 
 /// Writes the problems of a job's merged faults. Faults that ended before the index `first` are not among them.
 pub(super) fn write(run: &Run<'_>, merged: &MergedJob, first: Index, version: Version) -> Sqlite<()> {
     let conn = run.conn();
     let Some(job) = &merged.job else { return Ok(()) };
-    let sql = "SELECT id, found_idx, json FROM problem
-                WHERE object = ?1 AND check_name = ?2 AND namespace = ?3 AND until_idx >= ?4
-               UNION ALL
-               SELECT id, found_idx, json FROM problem
-                WHERE object = ?1 AND check_name = ?2 AND namespace = ?3 AND until_idx IS NULL";
-    let mut rows =
-        conn.rows(sql, params![job.id, Problem::WRONG_COUNT, job.namespace, stored(first)], ProblemRow::read)?;
+    let mut rows = store::problem::wrong_counts(conn, job, first)?;
     rows.sort_by_key(|row| row.problem.since.index);
     let mut rows = rows.into_iter().peekable();
     let mut due = Vec::new();
     let mut outdated = Vec::new();
     for fault in &merged.merged.faults {
+        // The fault takes over the stored problems that overlap it.
         // If several problems turn out to be one, the one that was stored first keeps its IDs.
-        let mut own = Vec::new();
+        let mut overlapping = Vec::new();
         while let Some(row) = rows.next_if(|row| fault.end().is_none_or(|end| row.problem.since.index < end)) {
             let has_ended = row.problem.until.is_some_and(|until| until.index <= fault.since.at.index);
-            if has_ended { outdated.push(row) } else { own.push(row) }
+            if has_ended { outdated.push(row) } else { overlapping.push(row) }
         }
-        let earlier = own.iter().min_by_key(|row| row.id);
+        let earlier = overlapping.iter().min_by_key(|row| row.id);
         let mut problem = problem(conn, fault, &merged.merged.findings, first, version)?;
         if let Some(earlier) = earlier {
             keep_from(&earlier.problem, &mut problem, fault);
         }
         let row = ProblemRow { id: earlier.and_then(|row| row.id), found: problem.since.index, problem };
-        if own.len() != 1 || earlier.is_some_and(|earlier| !is_stored_alike(run, &earlier.problem, &row.problem)) {
-            outdated.extend(own);
+        if overlapping.len() != 1
+            || earlier.is_some_and(|earlier| !is_stored_alike(run, &earlier.problem, &row.problem))
+        {
+            outdated.extend(overlapping);
             due.push(row);
         }
     }
     for row in outdated.into_iter().chain(rows) {
-        delete_problem(conn, &row)?;
+        store::problem::delete(conn, &row)?;
     }
     // A new row must not take the ID of one that is yet to be written back.
     due.sort_by_key(|row| row.id.is_none());
-    due.iter().try_for_each(|row| insert_problem(conn, row))
+    due.iter().try_for_each(|row| store::problem::insert(conn, row))
 }
 
-/// A migration keeps an ended problem in the words of its release, as long as its entries stay.
+/// Returns true if the stored problem can stay. A migration keeps an ended problem in the words of its release, as long
+/// as its start, its end and its cause stay.
 fn is_stored_alike(run: &Run<'_>, stored: &Problem, found: &Problem) -> bool {
     if run.ledger.is_migrating && !stored.open {
         let entries = |problem: &Problem| {
@@ -65,7 +64,8 @@ fn is_stored_alike(run: &Run<'_>, stored: &Problem, found: &Problem) -> bool {
     serde_json::to_string(&stored.as_stored()).ok() == serde_json::to_string(&found.as_stored()).ok()
 }
 
-/// A problem keeps its ID when its start moves. It also keeps its advice, unless this run has tried the remedy.
+/// Gives a problem what it keeps from its `earlier` row. It keeps its ID when its start moves. It also keeps its advice,
+/// unless this run has tried the remedy.
 fn keep_from(earlier: &Problem, problem: &mut Problem, fault: &FaultRow) {
     let id = earlier.clone().identified().id;
     if !earlier.id.is_empty() || id != problem.own_id() {
@@ -83,11 +83,12 @@ fn keep_from(earlier: &Problem, problem: &mut Problem, fault: &FaultRow) {
 
 /// A fault's row has its times only to the millisecond, and no entry has the exact time of a snapshot.
 fn keep_exact_time(earlier: Mark, mark: &mut Mark) {
-    if earlier.index == mark.index && earlier.time.map(stored_fault_time) == mark.time {
+    if earlier.index == mark.index && earlier.time.map(store::fault::stored_time) == mark.time {
         mark.time = earlier.time;
     }
 }
 
+/// Makes the problem for a merged fault. `findings` are the merged ones of its job, in order.
 fn problem(
     conn: &Connection,
     row: &FaultRow,
@@ -95,10 +96,10 @@ fn problem(
     first: Index,
     version: Version,
 ) -> Sqlite<Problem> {
-    let begun = findings.partition_point(|own| own.finding.at.index < row.since.at.index);
-    let own = findings.iter().skip(begun).map(|own| &own.finding).take_while(|finding| row.contains(finding.at.index));
+    let begun = findings.partition_point(|finding| finding.start() < row.start());
+    let of_fault = findings.iter().skip(begun).take_while(|finding| row.contains(finding.start()));
     let mut findings = first_findings(conn, row, first)?;
-    findings.extend(own.cloned());
+    findings.extend(of_fault.map(|row| row.finding.clone()));
     findings.sort_by(|a, b| a.order().cmp(&b.order()));
     for finding in &mut findings {
         note_known_count(finding);
@@ -129,7 +130,7 @@ fn problem(
     if let Some(until) = &mut problem.until
         && until.time.is_none()
     {
-        until.time = mark(conn, until.index)?.time;
+        until.time = store::times::mark(conn, until.index)?.time;
     }
     Ok(problem)
 }
@@ -149,25 +150,9 @@ fn first_findings(conn: &Connection, fault: &FaultRow, first: Index) -> Sqlite<V
     if first <= fault.since.at.index {
         return Ok(findings);
     }
-    let of_symptom = "FROM finding WHERE (parent, kind, counter, namespace) = (?1, ?2, ?3, ?4) AND idx >= ?5";
-    let sql = format!(
-        "{} WHERE +lasts = 0 AND +until_idx < ?6
-              AND id IN ((SELECT id {of_symptom} ORDER BY idx LIMIT 1),
-                         (SELECT id {of_symptom} AND detail NOT NULL ORDER BY idx LIMIT 1))",
-        FindingRow::SELECT
-    );
     for kind in [FindingKind::Drift, FindingKind::Negative] {
-        for counter in Counter::ALL {
-            let job = &fault.job;
-            let values = params![
-                job.id,
-                kind.name(),
-                counter.name(),
-                job.namespace,
-                stored(fault.since.at.index),
-                stored(first)
-            ];
-            findings.extend(conn.rows(&sql, values, |row| Ok(FindingRow::read(row)?.finding))?);
+        for &counter in Counter::ALL {
+            findings.extend(store::finding::first_of_fault(conn, fault, kind, counter, first)?);
         }
     }
     Ok(findings)

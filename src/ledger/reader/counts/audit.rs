@@ -1,14 +1,17 @@
 //! Makes the answer of `audit` from the findings in a ledger.
+//!
+//! The stored findings are joined into faults and selected by the code that serves a log. The answer also has
+//! *omissions*, which are clauses about what only a log could show.
 
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashSet};
 use std::ops::ControlFlow;
 
-use rusqlite::{Connection, Result as Sqlite, Row};
+use rusqlite::{Connection, Result as Sqlite};
 
 use super::faults::{EarlyEnd, FaultRows, entry_after_older_copy};
-use super::jobs::{entry_at, entry_of};
-use super::{StoredCounts, findings, last_state, term_at};
+use super::jobs::entry_of;
+use super::{StoredCounts, findings};
 use crate::audit::Audited;
 use crate::audit::answer::AuditAnswer;
 use crate::audit::answer::broken::BrokenCount;
@@ -26,9 +29,9 @@ use crate::audit::verdict::AuditDoubt;
 use crate::cluster::words::counted;
 use crate::error::Error;
 use crate::ledger::reader::gaps::StateGaps;
-use crate::ledger::sql::{CachedQueries, index, indexes, int};
+use crate::ledger::store::meta::MetaKey;
 use crate::ledger::unrecorded::Unrecorded;
-use crate::ledger::{LedgerError, LedgerFile, LedgerGap, disputed};
+use crate::ledger::{LedgerError, LedgerFile, LedgerGap, disputed, store};
 use crate::query::filter::{Filter, JobFact};
 use crate::replay::clock::EntryRef;
 use crate::replay::notes::Notes;
@@ -42,22 +45,22 @@ impl LedgerFile {
         Ok(AuditAnswer::judge(DraftReport::new(summary, Audited::default()), FailOn::default(), None))
     }
 
-    /// A ledger does not have the counters that an entry only made worse.
+    /// Returns the counts that an entry made wrong. A ledger does not have those that it only made worse.
     #[doc(hidden)]
     pub fn counts_broken_by(&self, entry: Index) -> Result<Vec<BrokenCount>, LedgerError> {
-        let children = self.query(|conn| findings::negatives(conn, entry))?;
+        let children = self.query(|conn| store::finding::negative_children(conn, entry))?;
         Ok(BrokenCount::by_entry(entry, &self.query(findings::read)?, &children))
     }
 
     fn evidence_summary(&self, conn: &Connection) -> Sqlite<EvidenceSummary> {
-        let rivals = conn.meta("rivals_of_guess")?.unwrap_or_default();
+        let rivals = store::meta::get(conn, MetaKey::RivalsOfGuess)?.unwrap_or_default();
         Ok(EvidenceSummary {
             path: self.name.clone(),
             store: LEDGER.to_owned(),
-            first_index: conn.value("SELECT min(idx) FROM entry", [])?.map(index),
-            last_index: conn.value("SELECT max(idx) FROM entry", [])?.map(index),
+            first_index: store::entry::first_index(conn)?,
+            last_index: store::entry::last_index(conn)?,
             base: ReplayBase { kind: "empty", ..ReplayBase::default() },
-            rules: conn.meta("rules")?.unwrap_or_default(),
+            rules: store::meta::get(conn, MetaKey::Rules)?.unwrap_or_default(),
             rules_from: LEDGER.to_owned(),
             rules_also_possible: rivals.split_whitespace().map(str::to_owned).collect(),
             ..EvidenceSummary::default()
@@ -75,38 +78,35 @@ impl StoredCounts<'_> {
     ) -> Result<AuditAnswer, Error> {
         let ledger = self.ledger;
         let mut omissions = self.omissions()?;
-        let mut found = ledger.query(findings::read)?;
+        let mut findings = ledger.query(findings::read)?;
         // A restart never heals, so it would fail every later audit, although that has not asked for restarts.
-        let restarts = found.extract_if(.., |finding| finding.kind == FindingKind::RestartBelowThreshold).count();
+        let restarts = findings.extract_if(.., |finding| finding.kind == FindingKind::RestartBelowThreshold).count();
         if restarts > 0 {
             omissions.push(format!(
                 "the table `finding` also has {} that --min-running found",
                 counted(restarts, "restart")
             ));
         }
-        let children = ledger.query(|conn| findings::negatives(conn, self.to))?;
+        let children = ledger.query(|conn| store::finding::negative_children(conn, self.to))?;
         // Older ledgers did not store the detail of a negative count.
-        for finding in found.iter_mut().filter(|finding| finding.detail.is_none()) {
+        for finding in findings.iter_mut().filter(|finding| finding.detail.is_none()) {
             finding.detail = negative::clause(finding, children.of(finding));
         }
-        let end = ledger.query(|conn| self.early_end(conn, &found))?;
-        let audited = ledger.query(|conn| self.audited(conn, found, end.as_ref()))?;
+        let end = ledger.query(|conn| self.early_end(conn, &findings))?;
+        let audited = ledger.query(|conn| self.audited(conn, findings, end.as_ref()))?;
         let summary = ledger.query(|conn| self.summary(conn, &audited))?;
         let mut draft = DraftReport::of_range(summary, audited, self.from, notes);
         let begins_before_base = self.from > Index(0) && self.from <= self.base;
         if begins_before_base {
             draft.doubts.push(AuditDoubt::MissingEntries);
         }
-        if !ledger.query(|conn| conn.has("SELECT 1 FROM job_row WHERE idx <= ?", indexes([self.to])))? {
+        if !ledger.query(|conn| store::job_row::has_any_up_to(conn, self.to))? {
             draft.note_lack_of_jobs();
         }
         let json_log = JsonLogScope::of_ledger(ledger.excerpt());
         draft.doubts.extend(json_log.doubt(plan.filter));
         plan.narrow(&mut draft, self.from, self)?;
-        let sql = "SELECT DISTINCT idx FROM snapshot WHERE role = 'restored' AND idx BETWEEN ?1 AND ?2
-                   UNION SELECT last_idx FROM source WHERE kind = 'restore' AND last_idx BETWEEN ?1 AND ?2 ORDER BY 1";
-        let range = [int(self.from.0), int(self.to.0)];
-        draft.restores = ledger.query(|conn| conn.rows(sql, range, |row| row.get(0).map(index)))?;
+        draft.restores = ledger.query(|conn| store::states::restores(conn, self.from, self.to))?;
         let answer = AuditAnswer::judge(draft, plan.fail_on, baseline);
 
         let report = &answer.report;
@@ -123,8 +123,10 @@ impl StoredCounts<'_> {
                 .push("only a log explains each count of the job's summary; `raftscope timeline` lists them".into());
         }
         // An entry before the range decides the counts in it too.
-        let disputed_entries = ledger.query(|conn| disputed::read(conn, self.to))?;
-        omissions.extend(disputed::clause(&disputed_entries));
+        let disputed_entries = ledger.query(|conn| store::meta::disputed(conn, self.to))?;
+        if let Some(clause) = disputed::clause(&disputed_entries) {
+            omissions.push(clause);
+        }
         let checked = Some(ledger.query(|_| self.checked_jobs(report, plan.filter))?);
         let entries = Some(ledger.query(|conn| self.entry_tally(conn, report))?);
         let reconstructed = self.reconstructed.clone();
@@ -133,15 +135,13 @@ impl StoredCounts<'_> {
         Ok(AuditAnswer { children, scope, reached: self.reached, last: ledger.last, ..answer })
     }
 
-    /// The audit that wrote an entry without a state has counted it.
+    /// An entry without a state is taken as counted, because the audit that wrote it has reconstructed its counts.
     fn entry_tally(&self, conn: &Connection, report: &AuditReport) -> Sqlite<AuditedEntries> {
-        let unreplayed = "SELECT count(*) FROM entry WHERE idx > ? AND idx <= ? AND outcome = 'unknown'";
-        let count_after = |first| conn.value::<i64>(unreplayed, indexes([first, self.to]));
         let gaps = self.ledger.gaps.iter().filter(|gap| gap.first_index <= self.to);
-        let ends_without_state = count_after(self.reached)?.is_some_and(|entries| entries > 0);
+        let ends_without_state = store::states::count_unreplayed(conn, self.reached, self.to)? > 0;
         Ok(AuditedEntries {
             replayed: report.evidence.entries,
-            counted: count_after(Index(0))?.unwrap_or_default().unsigned_abs(),
+            counted: store::states::count_unreplayed(conn, Index(0), self.to)?.unsigned_abs(),
             missing: gaps.map(|gap| gap.last_index.min(self.to).0 - gap.first_index.0 + 1).sum(),
             last: if ends_without_state { self.to } else { self.reached },
             ends_without_state,
@@ -158,8 +158,10 @@ impl StoredCounts<'_> {
         Ok(CheckedJobs::select(summaries, report, filter))
     }
 
+    /// Returns `None` if the range reaches the ledger's last state.
     fn early_end(&self, conn: &Connection, findings: &[Finding]) -> Sqlite<Option<EarlyEnd>> {
-        if self.reached == last_state(conn, index(conn.last_idx()?.unwrap_or_default()))? {
+        let last = store::states::last_index(conn)?.unwrap_or_default();
+        if self.reached == store::states::last_up_to(conn, last)? {
             return Ok(None);
         }
         let later = findings.iter().filter(|f| f.at.index > self.to && f.kind != FindingKind::Negative);
@@ -167,13 +169,14 @@ impl StoredCounts<'_> {
         Ok(Some(EarlyEnd { index: self.to, dormant_causes }))
     }
 
+    /// Joins the stored findings into faults, as they were at the end of the range.
     fn audited(&self, conn: &Connection, mut found: Vec<Finding>, end: Option<&EarlyEnd>) -> Sqlite<Audited> {
         found.retain(|finding| self.is_open_ended || finding.at.index <= self.to);
         let gaps = StateGaps::read(conn)?;
         for finding in &mut found {
             gaps.date_state(&mut finding.at);
         }
-        let mut parents = self.parents(conn)?;
+        let mut parents = store::count_row::parents_at(conn, self.to)?;
         parents.extend(found.iter().filter_map(Finding::parent_key));
         let jobs: BTreeSet<_> = found.iter().filter_map(job_of).collect();
         let mut history = CountHistory::of_jobs(&jobs, self.reconstructed.clone());
@@ -198,45 +201,26 @@ impl StoredCounts<'_> {
         Ok(Audited { faults, findings, parents: parents.into_iter().collect(), ..Audited::default() })
     }
 
-    /// Returns the jobs that count children at the end of the range.
-    fn parents(&self, conn: &Connection) -> Sqlite<BTreeSet<JobKey>> {
-        let sql = "SELECT namespace, parent FROM (SELECT namespace, parent, pending, max(id) FROM count_row
-                                                   WHERE idx <= ? GROUP BY namespace, parent)
-                    WHERE pending NOT NULL";
-        Ok(conn.rows(sql, [int(self.to.0)], job_in)?.into_iter().collect())
-    }
-
     /// Returns jobs that are not parents at the end of the range. The audit ignores their counts of children.
     fn plain_jobs(&self, conn: &Connection, ends_early: bool) -> Sqlite<HashSet<JobKey>> {
         let jobs = if ends_early {
-            let sql = "SELECT namespace, object FROM (SELECT namespace, object, condition, max(id) FROM health
-                                                       WHERE idx <= ? AND object_kind = 'job'
-                                                         AND object IN (SELECT parent FROM finding)
-                                                       GROUP BY namespace, object)
-                        WHERE condition NOT IN ('parent', 'idle')";
-            conn.rows(sql, [int(self.to.0)], job_in)?
+            store::health::former_parents_at(conn, self.to)?
         } else {
-            let sql = "SELECT namespace, parent FROM finding WHERE lasts AND kind = 'drift'
-                       EXCEPT SELECT namespace, job FROM fault WHERE lasts AND (counters != '{}' OR groups = '{}')";
-            conn.rows(sql, [], job_in)?
+            store::finding::former_parents(conn)?
         };
         Ok(jobs.into_iter().collect())
     }
 
+    /// Describes the evidence, as far as the range reaches.
     fn summary(&self, conn: &Connection, audited: &Audited) -> Sqlite<EvidenceSummary> {
         let mut summary = self.ledger.evidence_summary(conn)?;
-        let range = [int(self.base.0), int(self.to.0)];
-        let replayed = "SELECT count(*) FROM entry WHERE idx > ? AND idx <= ? AND outcome != 'unknown'";
-        summary.entries = conn.value::<i64>(replayed, range)?.unwrap_or_default().unsigned_abs();
+        summary.entries = store::states::count_replayed(conn, self.base, self.to)?.unsigned_abs();
         // In a ledger of backups, the verdict is that of the last one.
         let base = if summary.entries == 0 { self.reached } else { self.base };
         if base > Index(0) {
-            summary.base = ReplayBase { kind: "snapshot", index: base, term: term_at(conn, base)? };
+            summary.base = ReplayBase { kind: "snapshot", index: base, term: store::states::term_at(conn, base)? };
         }
-        let earlier_rules = "SELECT rules FROM snapshot
-                              WHERE idx <= ?1 AND EXISTS (SELECT 1 FROM snapshot WHERE role = 'rules' AND idx > ?1)
-                              ORDER BY idx DESC, id DESC LIMIT 1";
-        if let Some(rules) = conn.value(earlier_rules, [int(self.to.0)])? {
+        if let Some(rules) = store::snapshot::earlier_rules(conn, self.to)? {
             summary.rules = rules;
         }
         for gap in self.ledger.gaps.iter().filter(|gap| gap.last_index <= self.base) {
@@ -258,15 +242,12 @@ impl StoredCounts<'_> {
 
     fn has_matching_entry(&self, conn: &Connection, filter: &Filter) -> Sqlite<bool> {
         let (first, last) = filter.index_bounds(self.from.max(self.base.next()), self.ledger.last);
-        let mut indexes = conn.prepare("SELECT idx FROM entry WHERE idx BETWEEN ? AND ?")?;
-        for idx in indexes.query_map([int(first.0), int(last.min(self.reached).0)], |row| row.get(0))? {
-            if entry_at(conn, index(idx?))?.is_some_and(|entry| self.matches(filter, &entry, Vec::new())) {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+        store::entry::has_wanted(conn, first..=last.min(self.reached), |entry| {
+            self.matches(filter, &entry.to_ref(), Vec::new())
+        })
     }
 
+    /// Returns true if the filter selects a change of a job in the range, or a job as it is at the end.
     fn has_matching_job(&self, conn: &Connection, filter: &Filter) -> Sqlite<bool> {
         let mut has_match = false;
         let jobs = self.each_change(None, &mut |change| {
@@ -281,8 +262,8 @@ impl StoredCounts<'_> {
         if has_match {
             return Ok(true);
         }
-        let end = EntryRef::snapshot(self.reached, term_at(conn, self.reached)?);
-        let parents = self.parents(conn)?;
+        let end = EntryRef::snapshot(self.reached, store::states::term_at(conn, self.reached)?);
+        let parents = store::count_row::parents_at(conn, self.to)?;
         Ok(jobs.iter().any(|(key, job)| {
             // Findings about a parent name it as both job and parent.
             let parent = job.parent.as_deref().unwrap_or(if parents.contains(key) { &key.id } else { "" });
@@ -344,10 +325,7 @@ fn omissions_of_faults(conn: &Connection, report: &AuditReport, end: Option<&Ear
     Ok(clauses)
 }
 
+/// Returns true if a fault began before a gap, and had not ended by its last entry.
 fn outlasts(fault: &Fault, gap: &LedgerGap) -> bool {
     fault.since.at.index < gap.first_index && fault.until.as_ref().is_none_or(|end| end.index() > gap.last_index)
-}
-
-fn job_in(row: &Row<'_>) -> Sqlite<JobKey> {
-    Ok(JobKey::new(row.get_ref(0)?.as_str()?, row.get_ref(1)?.as_str()?))
 }

@@ -7,8 +7,8 @@ use rusqlite::{Connection, Result as Sqlite};
 
 use super::StoredCounts;
 use crate::audit::fault::{Fault, FaultCause};
-use crate::ledger::findings::{FaultRow, complete_fault};
-use crate::ledger::sql::{CachedQueries, indexes};
+use crate::ledger::store;
+use crate::ledger::store::fault::FaultRow;
 use crate::types::{Index, JobKey};
 
 /// The stored faults of each job, in order.
@@ -24,8 +24,7 @@ pub(super) struct EarlyEnd {
 impl FaultRows {
     pub fn read(conn: &Connection) -> Sqlite<Self> {
         let mut by_job = BTreeMap::<_, Vec<_>>::new();
-        for mut row in conn.rows(&format!("{} ORDER BY idx, id", FaultRow::SELECT), [], FaultRow::read)? {
-            complete_fault(conn, &mut row, Index(0))?;
+        for row in store::fault::all(conn)? {
             by_job.entry(row.job.clone()).or_default().push(row);
         }
         Ok(FaultRows(by_job))
@@ -35,7 +34,8 @@ impl FaultRows {
     pub fn complete(&self, fault: &mut Fault, end: Option<&EarlyEnd>, counts: &StoredCounts<'_>) {
         let start = fault.since.at.index;
         let rows = self.0.get(&fault.key()).map_or(&[][..], Vec::as_slice);
-        let Some(row) = rows.iter().take(rows.partition_point(|row| row.since.at.index <= start)).next_back() else {
+        // The fault belongs to the last row that had begun by its start.
+        let Some(row) = rows[..rows.partition_point(|row| row.start() <= start)].last() else {
             return;
         };
         if row.end().is_some_and(|until| until < start) {
@@ -53,6 +53,7 @@ impl FaultRows {
         for cause in found {
             fault.add_cause(cause);
         }
+        // The row has the counts at its own end, which serve only if the fault ends there too.
         let has_last_counts = end.is_none() || !fault.wrong_now;
         if !has_last_counts || row.end() != fault.until.as_ref().map(|until| until.index()) {
             return;
@@ -72,11 +73,11 @@ impl FaultRows {
 /// If an older copy has supplied the beginning of a fault, this returns the first later entry that the ledger has.
 pub(super) fn entry_after_older_copy(conn: &Connection, fault: &Fault) -> Sqlite<Option<Index>> {
     let since = fault.since.at.index;
-    let has_expired = conn.has("SELECT 1 FROM meta WHERE key = 'expired_through' AND value >= ?", indexes([since]))?;
-    if has_expired || conn.knows_state(since)? {
+    let has_expired = store::meta::expired_through(conn)?.is_some_and(|last| last >= since);
+    if has_expired || store::states::is_known(conn, since)? {
         return Ok(None);
     }
-    let next = conn.find_index("SELECT min(first_idx) FROM source WHERE last_idx >= ?", indexes([since]))?;
+    let next = store::source::first_index_reaching(conn, since)?;
     Ok(next.filter(|next| since.next() < *next))
 }
 

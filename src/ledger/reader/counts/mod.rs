@@ -5,22 +5,20 @@
 
 mod audit;
 mod faults;
-pub(in crate::ledger) mod findings;
+mod findings;
 mod jobs;
 
 use rusqlite::{Connection, Result as Sqlite, Transaction};
 
 use super::LedgerFile;
-use super::gaps::state_before;
 use crate::audit::answer::reconstructed::{ReconstructedRange, ReconstructedRanges};
 use crate::error::Error;
 use crate::ledger::ranges::EntryRanges;
-use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::unrecorded::Unrecorded;
-use crate::ledger::{CountGap, LedgerError, LedgerGap};
+use crate::ledger::{CountGap, LedgerError, LedgerGap, store};
 use crate::replay::notes::Notes;
 use crate::replay::range::{LogMoment, Range};
-use crate::types::{Index, Position, Term};
+use crate::types::{Index, Position};
 
 /// The counts in a range of a ledger. It holds one read transaction, so a recorder cannot change what it reads.
 pub struct StoredCounts<'l> {
@@ -37,6 +35,7 @@ pub struct StoredCounts<'l> {
     is_open_ended: bool,
     /// The entries of the range whose effect on the counts is unknown, in order.
     gaps: Vec<LedgerGap>,
+    /// The entries without a state whose counts of children were worked out from the entries alone.
     pub reconstructed: ReconstructedRanges,
 }
 
@@ -46,7 +45,7 @@ impl LedgerFile {
     #[doc(hidden)]
     pub fn counts(&self, range: &Range, notes: impl Notes) -> Result<Option<StoredCounts<'_>>, Error> {
         let transaction = self.query(|_| self.conn.unchecked_transaction())?;
-        let Some(base) = self.query(|conn| conn.value("SELECT min(idx) FROM snapshot", []))?.map(index) else {
+        let Some(base) = self.query(store::states::oldest_snapshot)? else {
             return Err(Error::OutOfEvidence(format!("{}: this ledger has no state, and so no counts", self.name)));
         };
         let early = self.query(|conn| reconstructed_ranges(conn, base))?;
@@ -54,18 +53,18 @@ impl LedgerFile {
         let span = self.span_from(oldest.max(Index(1)), range, notes)?;
         let Some((first, to)) = span.entries else { return Ok(None) };
         let from = if range.since.is_some() { first } else { Index(0) };
-        let reached = self.query(|conn| last_state(conn, to))?;
+        let reached = self.query(|conn| store::states::last_up_to(conn, to))?;
         let mut gaps = self.query(|conn| entries_without_counts(conn, base, reached))?;
         gaps.retain(|gap| gap.touches(from, to));
         if reached < to && self.excerpt().is_none() {
             gaps.push(gap_after(reached, to));
         }
-        let known: EntryRanges = gaps.iter().map(|gap| gap.first_index..=gap.last_index).collect();
+        let listed: EntryRanges = gaps.iter().map(|gap| gap.first_index..=gap.last_index).collect();
         let later = span.gaps.into_iter().filter(|gap| gap.first_index > base);
-        gaps.extend(later.filter(|gap| !known.touches(gap.first_index, gap.last_index)));
+        gaps.extend(later.filter(|gap| !listed.touches(gap.first_index, gap.last_index)));
         gaps.sort_by_key(|gap| gap.first_index);
         // A recorder can have added entries since the ledger was opened.
-        let is_last = self.query(|conn| conn.last_idx())? == Some(int(to.0));
+        let is_last = self.query(store::states::last_index)? == Some(to);
         let is_open_ended = is_last && range.until != Some(LogMoment::At(to.0));
         let reconstructed = self.query(|conn| reconstructed_ranges(conn, to))?;
         Ok(Some(StoredCounts {
@@ -84,7 +83,7 @@ impl LedgerFile {
     /// Returns the index and the term of the last entry or snapshot.
     #[doc(hidden)]
     pub fn last_position(&self) -> Result<Position, LedgerError> {
-        Ok((self.last, self.query(|conn| term_at(conn, self.last))?))
+        Ok((self.last, self.query(|conn| store::states::term_at(conn, self.last))?))
     }
 }
 
@@ -105,17 +104,18 @@ impl StoredCounts<'_> {
     pub fn omissions(&self) -> Result<Vec<String>, LedgerError> {
         self.ledger.query(|conn| {
             let mut clauses = Vec::new();
-            let expired = conn.value("SELECT value FROM meta WHERE key = 'expired_through'", [])?.map(index);
-            if let Some(last) = expired.filter(|last| *last >= self.from) {
+            if let Some(last) = store::meta::expired_through(conn)?
+                && last >= self.from
+            {
                 clauses.push(format!(
                     "the ledger's retention has removed the entries up to {last}, with their counts, most findings and \
                      the faults that had healed by then"
                 ));
             }
             // The times in the bodies of entries came with the same schema as the acts of nodes.
-            let is_undated = "SELECT 1 FROM entry WHERE idx = ? AND appended_at IS NULL";
-            if let Some(last) = Unrecorded::Nodes.through(conn)?.filter(|last| *last >= self.from)
-                && conn.has(is_undated, [int(last.0)])?
+            if let Some(last) = Unrecorded::Nodes.through(conn)?
+                && last >= self.from
+                && store::entry::get(conn, last)?.is_some_and(|entry| entry.appended_at.is_none())
             {
                 clauses.push(format!("an older schema did not record the times of the entries up to {last}"));
             }
@@ -124,14 +124,11 @@ impl StoredCounts<'_> {
     }
 }
 
-fn last_state(conn: &Connection, at: Index) -> Sqlite<Index> {
-    if conn.knows_state(at)? { Ok(at) } else { state_before(conn, at) }
-}
-
 /// Returns the entries that no run has replayed between two states. The ledger can have the entries themselves.
 fn entries_without_counts(conn: &Connection, base: Index, last: Index) -> Sqlite<Vec<LedgerGap>> {
     let mut gaps = Vec::new();
-    for parts in CountGap::read_all(conn)?.chunk_by(|a, b| a.counted == b.counted) {
+    // Adjacent count gaps have the same last known state.
+    for parts in store::states::count_gaps(conn)?.chunk_by(|a, b| a.counted == b.counted) {
         if let Some(&CountGap { counted: Some(counted), last_index, .. }) = parts.last()
             && base < last_index
             && last_index <= last
@@ -142,30 +139,21 @@ fn entries_without_counts(conn: &Connection, base: Index, last: Index) -> Sqlite
     Ok(gaps)
 }
 
-/// Returns the runs of entries without a state that have counts all the same, and begin by the entry `last`.
+/// Returns the ranges of entries without a state that have counts all the same, and begin by the entry `last`.
 fn reconstructed_ranges(conn: &Connection, last: Index) -> Sqlite<ReconstructedRanges> {
-    let snapshots = "SELECT DISTINCT idx FROM snapshot WHERE role IN ('base', 'gap') ORDER BY idx";
-    let first_entry = "SELECT min(idx) FROM entry
-                        WHERE idx > ?1 AND idx <= ?2 AND EXISTS (SELECT 1 FROM count_row WHERE idx > ?1 AND idx < ?2)";
     let mut ranges = Vec::new();
-    for snapshot in conn.rows(snapshots, [], |row| row.get(0))? {
-        let first = conn.value(first_entry, [int(state_before(conn, index(snapshot))?.0), snapshot])?.map(index);
-        if let Some(first_index) = first.filter(|first| *first <= last) {
-            ranges.push(ReconstructedRange { first_index, last_index: index(snapshot) });
+    for snapshot in store::states::beginnings_of_replays(conn)? {
+        let first_unreplayed = store::states::before(conn, snapshot)?.next();
+        if store::count_row::has_any(conn, first_unreplayed..=snapshot.prev())?
+            && let Some(first_index) = store::entry::first_in(conn, first_unreplayed..=snapshot)?
+            && first_index <= last
+        {
+            ranges.push(ReconstructedRange { first_index, last_index: snapshot });
         }
     }
     Ok(ReconstructedRanges(ranges))
 }
 
-fn gap_after(known: Index, last_index: Index) -> LedgerGap {
-    LedgerGap { first_index: known.next(), last_index, ..LedgerGap::default() }
-}
-
-fn term_at(conn: &Connection, at: Index) -> Sqlite<Term> {
-    let sql = "SELECT term FROM entry WHERE idx = ?1 UNION ALL SELECT term FROM snapshot WHERE idx = ?1";
-    Ok(term(conn.value(sql, [int(at.0)])?.unwrap_or_default()))
-}
-
-fn term(stored: i64) -> Term {
-    Term(stored.unsigned_abs())
+fn gap_after(last_state: Index, last_index: Index) -> LedgerGap {
+    LedgerGap { first_index: last_state.next(), last_index, ..LedgerGap::default() }
 }

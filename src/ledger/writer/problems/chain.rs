@@ -1,10 +1,14 @@
-//! Joins the problems that a run has found to the ledger's, for one key. Nothing here reads or writes the ledger.
+//! Joins the problems that a run has found to the ledger's, for one key, such as the outages of one job. Nothing here
+//! reads or writes the ledger.
+//!
+//! The run replaces the ledger's problems between two boundaries, its start and its end. A problem that is open at a
+//! boundary on both sides of it is one problem.
 
 use crate::doctor::{Mark, Problem};
-use crate::ledger::writer::problem_rows::ProblemRow;
+use crate::ledger::store::problem::ProblemRow;
 use crate::types::Index;
 
-/// The place where the range of a run meets the ledger's earlier or later problems.
+/// The point at which the range of a run meets the ledger's earlier or later problems.
 #[derive(Clone, Copy)]
 pub(super) struct MergeBoundary {
     /// Both sides say which problems were open right after this entry.
@@ -37,6 +41,7 @@ enum Sequel {
     Adopted(usize),
     /// The doctor could not adopt the problem, but has found it again.
     Rediscovered(usize),
+    /// The run does not have the problem, so it ended at the run's start at the latest.
     Ended,
 }
 
@@ -72,22 +77,24 @@ impl ProblemChain {
         let mut open = self.stored.iter().filter(|row| row.holds_at(end.idx)).cloned();
         let Some(later) = open.next() else { return LaterRows::Consistent };
         // An older release can have stored several problems for one outage.
-        let others: Vec<_> = open.filter(|other| self.due.iter().all(|own| own.id != other.id)).collect();
+        let others: Vec<_> = open.filter(|other| self.due.iter().all(|due| due.id != other.id)).collect();
         self.due.splice(..0, others);
 
-        if let Some(own) = self.due.last_mut()
-            && own.holds_at(end.idx)
+        if let Some(last) = self.due.last_mut()
+            && last.holds_at(end.idx)
         {
             if end.can_be_crossed_by(&later.problem) {
-                *own = own.continued(&later.problem);
+                *last = last.continued(&later.problem);
                 return LaterRows::Consistent;
             }
-            own.close(end.end);
+            last.close(end.end);
         }
+        // The run has no problem that goes on in the later one. That one stays if it was found after the run's start.
         if later.found > start.idx {
             self.due.push(later);
             return LaterRows::Consistent;
         }
+        // Otherwise it is the problem that was open at the start, which this run has seen end.
         self.due.extend(remainder(later.problem, end));
         LaterRows::Refuted
     }

@@ -11,7 +11,7 @@
 //! 2. There is an end only if the ledger has later states. If the ledger has an open problem there, the run's last
 //!    problem goes on in that one (`chain.rs`).
 //! 3. If the ledger has none, the later runs may have been unable to see it. The run's problem then stays open until
-//!    the ledger shows good news (`unseen.rs`).
+//!    the ledger has evidence of its end (`unseen.rs`).
 //!
 //! Only the rows that have changed are written.
 
@@ -22,12 +22,10 @@ use rusqlite::{Connection, Result as Sqlite};
 use super::chain::{LaterRows, MergeBoundary, ProblemChain};
 use super::unseen::{ProblemForecast, UnseenProblems};
 use crate::doctor::{Mark, Problem, ProblemKey};
-use crate::ledger::reader::gaps::state_before;
-use crate::ledger::reader::problems::mark;
-use crate::ledger::sql::{CachedQueries, indexes};
+use crate::ledger::store::problem::ProblemRow;
+use crate::ledger::store::{self, NEVER};
 use crate::ledger::unrecorded::Unrecorded;
-use crate::ledger::writer::problem_rows::{ProblemRow, delete_problem, insert_problem};
-use crate::ledger::writer::run::{NEVER, Run};
+use crate::ledger::writer::run::Run;
 use crate::types::Index;
 
 /// The objects whose problems a commit writes. The rows of all other objects stay as they are.
@@ -59,7 +57,8 @@ pub(super) fn merge(
     let conn = run.conn();
     let start = boundary(conn, from)?;
     let end = run.ledger_resumes()?.map(|idx| boundary(conn, idx)).transpose()?;
-    let stored = read_rows(conn, from, end.map_or(NEVER, |end| end.idx), objects)?;
+    let stored =
+        store::problem::open_between(conn, from, end.map_or(NEVER, |end| end.idx), |object| objects.contains(object))?;
     let mut chains = chains(stored, problems, from, objects);
 
     let mut unseen = UnseenProblems::new(run, forecast);
@@ -75,31 +74,23 @@ pub(super) fn merge(
             unseen.follow(chain, end)?;
         } else if chain.join_end(start, end) == LaterRows::Refuted {
             // A later checkpoint would bring the problem back.
-            conn.run("DELETE FROM checkpoint WHERE idx >= ?", indexes([end.idx]))?;
+            store::checkpoint::delete_from(conn, end.idx)?;
         }
     }
     write_changes(conn, &chains)?;
-    Unrecorded::Problems.filled(conn, from, run.ranges.end)
+    Unrecorded::Problems.mark_recorded(conn, from, run.ranges.end)
 }
 
+/// A problem that does not cross a boundary ends with the next entry, if both states are known. At a snapshot after a
+/// gap, it ends there at the latest.
 fn boundary(conn: &Connection, idx: Index) -> Sqlite<MergeBoundary> {
-    let was_replayed = conn.has("SELECT 1 FROM entry WHERE idx = ? AND outcome != 'unknown'", indexes([idx]))?;
-    let gap_after = if was_replayed { None } else { Some(state_before(conn, idx)?) };
-    let end = if was_replayed && conn.knows_state(idx.next())? { idx.next() } else { idx };
-    Ok(MergeBoundary { idx, gap_after, end: Mark { or_earlier: true, ..mark(conn, end)? } })
+    let was_replayed = store::states::is_replayed(conn, idx)?;
+    let gap_after = if was_replayed { None } else { Some(store::states::before(conn, idx)?) };
+    let end = if was_replayed && store::states::is_known(conn, idx.next())? { idx.next() } else { idx };
+    Ok(MergeBoundary { idx, gap_after, end: Mark { or_earlier: true, ..store::times::mark(conn, end)? } })
 }
 
-/// Reads the problems that were open at some point from the entry `first` to the entry `last`, except for
-/// the wrong counts.
-fn read_rows(conn: &Connection, first: Index, last: Index, objects: &MergedObjects) -> Sqlite<Vec<ProblemRow>> {
-    let sql = "SELECT id, found_idx, json, object FROM problem
-                WHERE (closed_idx IS NULL OR closed_idx > ?) AND found_idx <= ? AND check_name != 'wrong_count'";
-    let rows = conn.rows(sql, indexes([first, last]), |row| {
-        if objects.contains(row.get_ref(3)?.as_str()?) { ProblemRow::read(row).map(Some) } else { Ok(None) }
-    })?;
-    Ok(rows.into_iter().flatten().collect())
-}
-
+/// Groups the stored rows and the run's problems by key.
 fn chains(stored: Vec<ProblemRow>, problems: &[Problem], from: Index, objects: &MergedObjects) -> Vec<ProblemChain> {
     let mut chains: HashMap<ProblemKey, ProblemChain> = HashMap::new();
     for row in stored {
@@ -125,11 +116,11 @@ fn write_changes(conn: &Connection, chains: &[ProblemChain]) -> Sqlite<()> {
     let mut changed = Vec::new();
     for ProblemChain { stored, due } in chains {
         for row in stored.iter().filter(|row| !due.contains(row)) {
-            delete_problem(conn, row)?;
+            store::problem::delete(conn, row)?;
         }
         changed.extend(due.iter().filter(|row| !stored.contains(row)));
     }
     // A new row must not take the ID of one that is yet to be written back.
     changed.sort_by_cached_key(|row| (row.id.is_none(), row.found, row.problem.key()));
-    changed.into_iter().try_for_each(|row| insert_problem(conn, row))
+    changed.into_iter().try_for_each(|row| store::problem::insert(conn, row))
 }

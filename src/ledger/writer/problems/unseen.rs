@@ -1,21 +1,19 @@
 //! Finds out how a problem went on that is open at a run's end, and that the ledger's later runs could not see.
 //!
 //! A snapshot does not show that a voter has left, or why a collected job failed. So a run that began at one says
-//! nothing against such a problem. It lasts until the ledger shows good news for it, or until its time is up.
+//! nothing against such a problem. It lasts until the ledger has evidence of its end, or until its time is up.
 
 use std::collections::HashMap;
 use std::time::Duration;
 
-use rusqlite::{Result as Sqlite, params};
+use rusqlite::Result as Sqlite;
 
 use super::chain::{MergeBoundary, ProblemChain};
-use super::signs;
 use crate::cluster::health::thresholds::COLLECTED_JOB_MEMORY;
 use crate::doctor::{EndingSign, Mark, Problem};
-use crate::ledger::reader::problems::{last_dated, mark};
-use crate::ledger::sql::{CachedQueries, stored};
-use crate::ledger::writer::problem_rows::ProblemRow;
-use crate::ledger::writer::run::{NEVER, Run};
+use crate::ledger::store::problem::ProblemRow;
+use crate::ledger::store::{self, NEVER, ending_signs};
+use crate::ledger::writer::run::Run;
 use crate::types::Index;
 
 /// Returns the run's problems as they would be if this much time passed without an entry.
@@ -35,28 +33,26 @@ impl<'r> UnseenProblems<'r> {
 
     /// Decides how the run's last problem went on, if it is open. A later run may have noticed it before it ended.
     pub fn follow(&mut self, chain: &mut ProblemChain, end: MergeBoundary) -> Sqlite<()> {
-        let Some(own) = chain.due.last_mut().filter(|row| row.problem.open) else { return Ok(()) };
-        let ended = self.follow_to_end(&mut own.problem)?.map(|ended| ended.max(end.end.index));
-        if let Some(later) = self.noticed_later(&own.problem, end.idx, ended.unwrap_or(NEVER))? {
+        let Some(last) = chain.due.last_mut().filter(|row| row.problem.open) else { return Ok(()) };
+        let ended = self.follow_to_end(&mut last.problem)?.map(|ended| ended.max(end.end.index));
+        if let Some(later) = self.noticed_later(&last.problem, end.idx, ended.unwrap_or(NEVER))? {
             let mut rest = later.problem.clone();
+            // A later run that saw the problem begin anew has not counted the earlier failures.
             if rest.since.index > end.idx {
-                let gap = signs::find(self.run.conn(), EndingSign::Gap, &own.problem, self.run.ranges.end)?;
-                rest.add_failed_runs_of(&own.problem, gap.is_some_and(|gap| gap <= later.found));
+                let gap = store::states::next_discontinuity(self.run.conn(), self.run.ranges.end)?;
+                rest.add_failed_runs_of(&last.problem, gap.is_some_and(|gap| gap <= later.found));
             }
-            *own = own.continued(&rest);
+            *last = last.continued(&rest);
             chain.stored.push(later);
         } else if let Some(ended) = ended {
-            own.close(mark(self.run.conn(), ended)?.as_upper_bound());
+            last.close(store::times::mark(self.run.conn(), ended)?.as_upper_bound());
         }
         Ok(())
     }
 
     /// Returns the first stored problem with the same key that was found after `after`, and began before `ended`.
     fn noticed_later(&self, problem: &Problem, after: Index, ended: Index) -> Sqlite<Option<ProblemRow>> {
-        let sql = "SELECT id, found_idx, json FROM problem WHERE object = ? AND found_idx > ? AND idx < ?
-                    ORDER BY found_idx";
-        let rows =
-            self.run.conn().rows(sql, params![problem.object, stored(after), stored(ended)], ProblemRow::read)?;
+        let rows = store::problem::found_after(self.run.conn(), &problem.object, after, ended)?;
         Ok(rows.into_iter().find(|row| row.problem.key() == problem.key()))
     }
 
@@ -70,8 +66,10 @@ impl<'r> UnseenProblems<'r> {
             return Ok(ended);
         }
         // A stop or a purge ends the problem, so only garbage collection can have removed the job earlier.
-        let Some(gone) = signs::job_gone(conn, problem, run_end, ended.unwrap_or(NEVER))? else { return Ok(ended) };
-        let collection = mark(conn, gone)?.as_upper_bound();
+        let Some(gone) = ending_signs::job_gone(conn, problem, run_end, ended.unwrap_or(NEVER))? else {
+            return Ok(ended);
+        };
+        let collection = store::times::mark(conn, gone)?.as_upper_bound();
         if !problem.outlasts_collection(collection) {
             return Ok(Some(gone));
         }
@@ -84,14 +82,16 @@ impl<'r> UnseenProblems<'r> {
         Ok(ended)
     }
 
-    /// Returns the first entry after `after` at which good news or time has ended the problem.
+    /// Returns the first entry after `after` at which some evidence, or time alone, has ended the problem.
     fn end_after(&mut self, problem: &Problem, after: Index) -> Sqlite<Option<Index>> {
         let mut entries = Vec::new();
         for sign in problem.ending_signs() {
             if sign == EndingSign::AnyState {
                 return Ok(Some(after.next()));
             }
-            entries.extend(signs::find(self.run.conn(), sign, problem, after)?);
+            if let Some(entry) = ending_signs::find(self.run.conn(), sign, problem, after)? {
+                entries.push(entry);
+            }
         }
         let first_sign = entries.into_iter().min();
         let expired = self.expired_by(problem, first_sign.unwrap_or(self.run.ranges.last_known()))?;
@@ -100,7 +100,7 @@ impl<'r> UnseenProblems<'r> {
 
     /// Bisects the entries up to `last` for the first one whose time alone ends the problem.
     fn expired_by(&mut self, problem: &Problem, last: Index) -> Sqlite<Option<Index>> {
-        let run_end = mark(self.run.conn(), self.run.ranges.end)?;
+        let run_end = store::times::mark(self.run.conn(), self.run.ranges.end)?;
         if self.is_open_at(problem, last, run_end)? {
             return Ok(None);
         }
@@ -113,9 +113,10 @@ impl<'r> UnseenProblems<'r> {
         Ok(Some(ended))
     }
 
+    /// Returns true if the problem would still be open at the time of `entry`, had nothing happened since the run's end.
     fn is_open_at(&mut self, problem: &Problem, entry: Index, run_end: Mark) -> Sqlite<bool> {
         // The bisection needs a time that never goes back, even in a gap.
-        let then = last_dated(self.run.conn(), entry)?;
+        let then = store::times::last_mark_up_to(self.run.conn(), entry)?;
         // The forecast knows only of a collection that this run has seen.
         if problem.job_collected().and_then(|at| then.elapsed(at)).is_some_and(|age| age >= COLLECTED_JOB_MEMORY) {
             return Ok(false);

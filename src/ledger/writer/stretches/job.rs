@@ -1,4 +1,7 @@
-//! Works out the restarts and shortfalls that the ledger is to have for one job.
+//! Works out the *stretches*, which are job restarts and shortfalls, that the ledger is to have for one job.
+//!
+//! A stored stretch that the run has not seen whole is a *part*. The run joins what it finds to the parts that belong to
+//! the same restart or shortfall. The result is the rows that are *due*.
 
 use rusqlite::Result as Sqlite;
 
@@ -45,7 +48,8 @@ impl JobStretches {
         let mut found = std::mem::take(&mut self.found);
         self.parts.retain(|part| !part.is_replaced(ranges, &found));
         let parts_can_change = self.parts.iter().any(|part| can_change(part, ranges, &found));
-        found.retain(|own| !is_stored_whole(own, ranges, &self.parts));
+        // What the ledger has whole, and knows as well, is not added again.
+        found.retain(|stretch| !is_stored_whole(stretch, ranges, &self.parts));
 
         self.correct_restarts(run, &mut found)?;
         self.is_idle = found.is_empty()
@@ -74,11 +78,11 @@ impl JobStretches {
             }
             apply_stored_writes(run, part)?;
         }
-        for own in found {
+        for stretch in found {
             if !ranges.reaches_ledger_end(ranges.end) {
-                cut_off(run, own, ranges.end)?;
+                cut_off(run, stretch, ranges.end)?;
             }
-            apply_stored_writes(run, own)?;
+            apply_stored_writes(run, stretch)?;
         }
         Ok(())
     }
@@ -86,26 +90,26 @@ impl JobStretches {
     /// Returns a row for each joined part, and for each found stretch that belongs to no part.
     fn join(&mut self, run: &Run<'_>, found: Vec<KnownStretch>, parts_can_change: bool) -> Sqlite<Vec<DueRow>> {
         // A settled stretch comes only once, so its part keeps it. An open one comes again with every commit.
-        let (open, settled) = found.into_iter().partition(|own| own.lasts);
+        let (open, settled) = found.into_iter().partition(|stretch| stretch.lasts);
         let settled = join_to_parts(run, &mut self.parts, settled)?;
         let mut joined = self.parts.clone();
         let open = join_to_parts(run, &mut joined, open)?;
 
         let mut due: Vec<_> = joined.into_iter().map(|part| DueRow::new(part, parts_can_change)).collect();
-        due.extend(settled.into_iter().map(|own| DueRow::new(own, false)));
-        due.extend(open.into_iter().map(|own| DueRow::new(own, true)));
+        due.extend(settled.into_iter().map(|stretch| DueRow::new(stretch, false)));
+        due.extend(open.into_iter().map(|stretch| DueRow::new(stretch, true)));
         Ok(due)
     }
 }
 
 /// Returns true if a later commit of this run can add to a part.
 fn can_change(part: &KnownStretch, ranges: &RunRanges, found: &[KnownStretch]) -> bool {
-    part.can_grow(ranges) || found.iter().any(|own| part.summary.is_same_stretch(&own.summary))
+    part.can_grow(ranges) || found.iter().any(|stretch| part.summary.is_same_stretch(&stretch.summary))
 }
 
 /// Returns true if the run has only found again what the ledger knows as well.
-fn is_stored_whole(own: &KnownStretch, ranges: &RunRanges, parts: &[KnownStretch]) -> bool {
-    parts.iter().any(|part| part.is_within(ranges) && part.summary.repeats(&own.summary))
+fn is_stored_whole(found: &KnownStretch, ranges: &RunRanges, parts: &[KnownStretch]) -> bool {
+    parts.iter().any(|part| part.is_within(ranges) && part.summary.repeats(&found.summary))
 }
 
 /// Notes that entries follow `last_seen`, where the stretch's own replay ended. If a restart was running then, that
@@ -141,15 +145,15 @@ fn apply_stored_writes(run: &Run<'_>, stretch: &mut KnownStretch) -> Sqlite<()> 
 /// Makes one part of each found stretch and all the parts that belong to it. Returns the stretches that have none.
 fn join_to_parts(run: &Run<'_>, parts: &mut Vec<KnownStretch>, found: Vec<KnownStretch>) -> Sqlite<Vec<KnownStretch>> {
     let mut separate = Vec::new();
-    for own in found {
+    for stretch in found {
         let same: Vec<_> = parts
-            .extract_if(.., |part| !part.is_within(&run.ranges) && part.summary.is_same_stretch(&own.summary))
+            .extract_if(.., |part| !part.is_within(&run.ranges) && part.summary.is_same_stretch(&stretch.summary))
             .collect();
         if same.is_empty() {
-            separate.push(own);
+            separate.push(stretch);
             continue;
         }
-        let mut whole = same.iter().fold(own, |whole, part| part.joined(&whole));
+        let mut whole = same.iter().fold(stretch, |whole, part| part.joined(&whole));
         apply_stored_writes(run, &mut whole)?;
         let last = whole.last();
         lowest::add_recorded(run.conn(), &mut whole, last)?;

@@ -1,18 +1,23 @@
-//! Reads and writes the rows of stretches in the tables `event` and `event_revision`.
+//! Turns the stored rows of a job's *stretches*, which are its restarts and shortfalls, into those that are due.
+//!
+//! A row whose act is unchanged keeps its ID. If a row is replaced, its facts can stay as a *revision*, which says what
+//! was known of the stretch at an earlier entry.
 
 use std::collections::BTreeMap;
 
-use rusqlite::{Result as Sqlite, params};
+use rusqlite::Result as Sqlite;
 
 use super::stretch::KnownStretch;
-use crate::ledger::act_row::{self, ActRow, ActTable};
-use crate::ledger::sql::{CachedQueries, stored};
+use crate::ledger::store;
+use crate::ledger::store::event::ActRow;
+use crate::ledger::store::event::stretches::StretchId;
 use crate::ledger::writer::events::insert_act;
 use crate::ledger::writer::run::Run;
 use crate::query::history::StretchAct;
 use crate::query::history::revisions::SummaryRevision;
 use crate::types::Index;
 
+/// A stored row.
 pub(super) struct StretchRow {
     id: i64,
     pub stretch: KnownStretch,
@@ -33,20 +38,8 @@ pub(super) fn read(run: &Run<'_>, begun_by: Option<Index>) -> Sqlite<Vec<Stretch
     if run.ranges.ledger_last.is_none() {
         return Ok(Vec::new());
     }
-    let columns = act_row::COLUMNS;
-    let sql = format!(
-        "SELECT {columns}, lasts FROM event WHERE until_idx > ?1 AND (?2 IS NULL OR idx <= ?2)
-          UNION ALL
-         SELECT {columns}, lasts FROM event WHERE verb = 'restarted' AND +until_idx <= ?1
-            AND (known_idx > ?1 OR coalesce(facts ->> '$.details.status', '') NOT IN ('complete', 'cancelled'))"
-    );
-    let rows = run.conn().rows(&sql, params![stored(run.ranges.base), begun_by.map(stored)], |row| {
-        let ActRow { id: Some(id), act, until: Some(until), known } = act_row::read(row)? else { return Ok(None) };
-        let lasts = row.get::<_, Option<bool>>("lasts")? == Some(true);
-        let summary = StretchAct { act, last: until.prev() };
-        Ok(Some(StretchRow { id, stretch: KnownStretch { summary, known, lasts } }))
-    })?;
-    Ok(rows.into_iter().flatten().collect())
+    let rows = store::event::stretches::unfinished_at(run.conn(), run.ranges.base, begun_by)?;
+    Ok(rows.into_iter().filter_map(StretchRow::of).collect())
 }
 
 /// Gives each old row to a due row with the same act, and deletes the others. If a deleted row was the start of one of
@@ -58,7 +51,7 @@ pub(super) fn reuse_or_remove(
     parts: &[KnownStretch],
 ) -> Sqlite<()> {
     for row in assign_existing(old, due) {
-        row.delete(run)?;
+        store::event::stretches::delete(run.conn(), StretchId { id: row.id, first: row.stretch.first() })?;
         let first = row.stretch.first();
         if parts.iter().any(|part| part.first() == first)
             && let Some(successor) = due.iter().find(|due| due.stretch.first() == first)
@@ -89,9 +82,7 @@ fn assign_existing(old: Vec<StretchRow>, due: &mut [DueRow]) -> Vec<StretchRow> 
 /// Keeps the facts of a replaced stretch until those of its successor were known, or until the job's next revision.
 fn keep_as_revision(run: &Run<'_>, mut replaced: KnownStretch, successor: &KnownStretch) -> Sqlite<()> {
     let (Some(known), Some(successor_known)) = (replaced.known, successor.known) else { return Ok(()) };
-    let job = replaced.job();
-    let sql = "SELECT min(known_idx) FROM event_revision WHERE until_idx > ? AND +namespace = ? AND +job = ?";
-    let next = run.conn().find_index(sql, params![stored(known), &*job.namespace, &*job.id])?;
+    let next = store::event::stretches::next_revision(run.conn(), &replaced.job(), known)?;
     let superseded = next.map_or(successor_known, |next| next.min(successor_known));
     if known >= superseded {
         return Ok(());
@@ -102,20 +93,17 @@ fn keep_as_revision(run: &Run<'_>, mut replaced: KnownStretch, successor: &Known
     {
         restart.mark_partial();
     }
-    insert_revision(run, &SummaryRevision { act: replaced.summary.act, known, superseded })
-}
-
-pub(super) fn insert_revision(run: &Run<'_>, revision: &SummaryRevision) -> Sqlite<()> {
-    let id = act_row::insert(run.conn(), ActTable::Revisions, &revision.act)?;
-    let sql = "UPDATE event_revision SET known_idx = ?, until_idx = ? WHERE rowid = ?";
-    run.conn().run(sql, [stored(revision.known), stored(revision.superseded), id]).map(drop)
+    store::event::stretches::insert_revision(
+        run.conn(),
+        &SummaryRevision { act: replaced.summary.act, known, superseded },
+    )
 }
 
 impl StretchRow {
-    fn delete(&self, run: &Run<'_>) -> Sqlite<()> {
-        // Retention may have removed the row, and SQLite reuses IDs.
-        let sql = "DELETE FROM event WHERE id = ? AND idx = ? AND until_idx NOT NULL";
-        run.conn().run(sql, [self.id, stored(self.stretch.first())]).map(drop)
+    /// Returns `None` for the act of a single entry.
+    fn of(ActRow { id, act, until, known, lasts }: ActRow) -> Option<Self> {
+        let summary = StretchAct { act, last: until?.prev() };
+        Some(StretchRow { id: id?, stretch: KnownStretch { summary, known, lasts } })
     }
 }
 
@@ -131,10 +119,8 @@ impl DueRow {
             Some(row) => row.id,
             None => insert_act(run, &stretch.summary.act)?,
         };
-        let sql = "UPDATE event SET until_idx = ? + 1, lasts = ?, known_idx = ? WHERE id = ? AND idx = ?";
-        let values =
-            params![stored(stretch.last()), stretch.lasts, stretch.known.map(stored), id, stored(stretch.first())];
-        run.conn().run(sql, values)?;
+        let row = StretchId { id, first: stretch.first() };
+        store::event::stretches::update(run.conn(), row, stretch.last(), stretch.known, stretch.lasts)?;
         Ok(StretchRow { id, stretch })
     }
 }

@@ -1,4 +1,4 @@
-//! One job restart or shortfall, and how it relates to the range of a run.
+//! Compares one *stretch*, which is a job restart or a shortfall, with the range of entries that a run has replayed.
 
 use crate::cluster::acts::{Act, RestartSummary};
 use crate::ledger::writer::run::RunRanges;
@@ -8,6 +8,7 @@ use crate::types::{Index, JobKey};
 
 #[derive(Clone, PartialEq)]
 pub(super) struct KnownStretch {
+    /// The act that sums the stretch up, with its last entry.
     pub summary: StretchAct,
     /// The entry since which the stretch has had these facts.
     pub known: Option<Index>,
@@ -32,6 +33,7 @@ impl KnownStretch {
         self.summary.restart().is_some_and(|restart| restart.has_status(RestartStatus::Running))
     }
 
+    /// Returns one stretch with the facts of both parts.
     pub fn joined(&self, other: &KnownStretch) -> KnownStretch {
         let summary = self.summary.joined(&other.summary);
         // If one part already had all the facts, they have been known for as long as that part.
@@ -55,21 +57,22 @@ impl KnownStretch {
             || self.summary.restart().is_some_and(RestartSummary::may_go_on)
     }
 
-    /// Returns true if the run has seen all of this stored stretch, and knows it better.
+    /// Returns true if the run has seen all of this stored stretch, and knows it better. `found` has the run's stretches.
     pub fn is_replaced(&self, ranges: &RunRanges, found: &[KnownStretch]) -> bool {
         if !self.is_within(ranges) {
             return false;
         }
         let rivals: Vec<_> = found
             .iter()
-            .filter(|own| self.summary.overlaps(&own.summary) && !ranges.is_past_ledger(own.first()))
+            .filter(|stretch| self.summary.overlaps(&stretch.summary) && !ranges.is_past_ledger(stretch.first()))
             .collect();
         ranges.supplied.contains(self.first())
             || self.is_outdated_by(&rivals)
             || rivals.iter().any(|rival| rival.rests_on_new_entries(ranges, self.first()))
     }
 
-    /// Returns true if this stretch was stored while it lasted, and the run no longer finds it in that form.
+    /// Returns true if this stretch was stored while it lasted, and the run no longer finds it in that form. The `rivals`
+    /// are the run's stretches that overlap it.
     fn is_outdated_by(&self, rivals: &[&KnownStretch]) -> bool {
         let is_unchanged = rivals
             .iter()

@@ -3,7 +3,7 @@
 
 use rusqlite::{Connection, Result};
 
-use crate::ledger::schema::{self, Definition};
+use super::schema::{self, Definition};
 
 /// No query that runs for each entry may need one of these.
 const POSTPONED: [&str; 7] = [
@@ -17,17 +17,20 @@ const POSTPONED: [&str; 7] = [
 ];
 
 #[derive(Default)]
-pub(super) struct PostponedIndexes(Vec<Definition>);
+pub(crate) struct PostponedIndexes(Vec<Definition>);
 
 impl PostponedIndexes {
     /// Drops the indexes inside the open transaction, so a run that fails loses none of them.
     pub fn remove(conn: &Connection) -> Result<Self> {
         let mut indexes = schema::definitions(conn, "index")?;
         indexes.retain(|index| POSTPONED.contains(&&*index.name));
-        indexes.iter().try_for_each(|index| conn.execute_batch(&format!("DROP INDEX {}", index.name)))?;
+        for index in &indexes {
+            conn.execute_batch(&format!("DROP INDEX {}", index.name))?;
+        }
         Ok(PostponedIndexes(indexes))
     }
 
+    /// Builds the removed indexes. A second call does nothing.
     pub fn build(&mut self, conn: &Connection) -> Result<()> {
         self.0.drain(..).try_for_each(|index| conn.execute_batch(&index.sql))
     }

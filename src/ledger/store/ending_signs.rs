@@ -1,16 +1,16 @@
-//! Searches the ledger for the good news that ends a problem.
+//! Searches the ledger for the evidence that ends a problem, such as a later run that succeeded.
 //!
 //! In each query, `?1` is the entry after which to search, and `?2` and `?3` are the namespace and the ID of the job.
 
 use std::sync::LazyLock;
 
-use rusqlite::{Connection, Result as Sqlite, params};
+use rusqlite::{Connection, Result};
 
+use super::snapshot::BEGINS_REPLAY;
+use super::sql::{CachedQueries, ReadColumns, values};
+use super::{NEVER, states};
 use crate::doctor::{EndingSign, Problem};
-use crate::ledger::sql::{CachedQueries, index, indexes, stored};
 use crate::types::Index;
-
-const GAP: &str = "SELECT min(idx) FROM snapshot WHERE idx > ?1 AND role IN ('base', 'gap', 'restored')";
 
 /// The reasons for an idle job that prove a stop. A job that is merely gone may have been collected while it had failed.
 const STOP_REASONS: &str =
@@ -20,14 +20,12 @@ const STOP_REASONS: &str =
 static NO_PROBLEM_AFTER_GAP: LazyLock<String> = LazyLock::new(|| {
     format!(
         "SELECT min(idx) FROM snapshot JOIN health USING (idx)
-          WHERE idx > ?1 AND role IN ('base', 'gap') AND object_kind = 'job' AND namespace = ?2 AND object = ?3
+          WHERE idx > ?1 AND {BEGINS_REPLAY} AND object_kind = 'job' AND namespace = ?2 AND object = ?3
             AND condition NOT IN ('degraded', 'failed', 'ended')
             AND (facts ->> '$.idle.reason' IS NULL
                  OR facts ->> '$.idle.reason' IN ({STOP_REASONS}, 'collected', 'without_nodes'))"
     )
 });
-
-const RESTORE: &str = "SELECT min(idx) FROM snapshot WHERE idx > ?1 AND role = 'restored'";
 
 const JOB_STARTED: &str = "
     SELECT min(idx) FROM health
@@ -43,7 +41,7 @@ static JOB_STOPPED: LazyLock<String> = LazyLock::new(|| {
                AND facts ->> '$.idle.reason' IN ({STOP_REASONS})
              UNION ALL
             SELECT min(idx) FROM snapshot
-             WHERE idx > ?1 AND role IN ('base', 'gap') AND NOT EXISTS (
+              WHERE idx > ?1 AND {BEGINS_REPLAY} AND NOT EXISTS (
                    SELECT 1 FROM job_row
                     WHERE job_row.idx = snapshot.idx AND namespace = ?2 AND job = ?3 AND status NOT NULL)
                AND (idx >= (SELECT min(first_idx) FROM gap WHERE last_idx > ?1) OR idx >= (
@@ -52,15 +50,6 @@ static JOB_STOPPED: LazyLock<String> = LazyLock::new(|| {
                        AND scope = 'cluster')))"
     )
 });
-
-/// Finds the first entry that removed the job, or the first snapshot without it, before the entry `?4`.
-const JOB_GONE: &str = "
-    SELECT min(idx) FROM (
-        SELECT min(idx) AS idx FROM job_row WHERE idx > ?1 AND idx < ?4 AND namespace = ?2 AND job = ?3 AND status IS NULL
-         UNION ALL
-        SELECT min(idx) FROM snapshot
-         WHERE idx > ?1 AND idx < ?4 AND role IN ('base', 'gap') AND NOT EXISTS (
-               SELECT 1 FROM job_row WHERE job_row.idx = snapshot.idx AND namespace = ?2 AND job = ?3))";
 
 /// A batch job has no number of wanted allocations, and works as soon as it is under way again.
 const JOB_WORKS: &str = "
@@ -100,35 +89,43 @@ const VOTER_CHANGES: &str = "
 
 /// Returns the first entry after `after` that has this sign. For [`EndingSign::AnyState`], that is the next entry,
 /// whether or not the ledger has its state.
-pub(super) fn find(conn: &Connection, sign: EndingSign, problem: &Problem, after: Index) -> Sqlite<Option<Index>> {
+pub(crate) fn find(conn: &Connection, sign: EndingSign, problem: &Problem, after: Index) -> Result<Option<Index>> {
     let Problem { namespace, object: job, .. } = problem;
-    let idx = stored(after);
     match sign {
         EndingSign::AnyState => Ok(Some(after.next())),
-        EndingSign::Gap => conn.find_index(GAP, [idx]),
-        EndingSign::NoProblemAfterGap => conn.find_index(&NO_PROBLEM_AFTER_GAP, params![idx, namespace, job]),
-        EndingSign::Restore => conn.find_index(RESTORE, [idx]),
-        EndingSign::JobStarted => conn.find_index(JOB_STARTED, params![idx, namespace, job]),
-        EndingSign::JobStopped => conn.find_index(&JOB_STOPPED, params![idx, namespace, job]),
-        EndingSign::JobWorks => conn.find_index(JOB_WORKS, params![idx, namespace, job]),
-        EndingSign::NewVersion => conn.find_index(NEW_VERSION, params![idx, namespace, job, false]),
-        EndingSign::NewBatchVersion => conn.find_index(NEW_VERSION, params![idx, namespace, job, true]),
+        EndingSign::Gap => states::next_discontinuity(conn, after),
+        EndingSign::NoProblemAfterGap => conn.find_index(&NO_PROBLEM_AFTER_GAP, values![after, namespace, job]),
+        EndingSign::Restore => states::first_restored_state(conn, after.next()..=NEVER),
+        EndingSign::JobStarted => conn.find_index(JOB_STARTED, values![after, namespace, job]),
+        EndingSign::JobStopped => conn.find_index(&JOB_STOPPED, values![after, namespace, job]),
+        EndingSign::JobWorks => conn.find_index(JOB_WORKS, values![after, namespace, job]),
+        EndingSign::NewVersion => conn.find_index(NEW_VERSION, values![after, namespace, job, false]),
+        EndingSign::NewBatchVersion => conn.find_index(NEW_VERSION, values![after, namespace, job, true]),
         EndingSign::VersionAccepted => {
             let new_version = find(conn, EndingSign::NewVersion, problem, after)?;
-            conn.find_index(VERSION_ACCEPTED, params![idx, namespace, job, new_version.map(stored)])
+            conn.find_index(VERSION_ACCEPTED, values![after, namespace, job, new_version])
         }
         EndingSign::RunsSucceeded(count) => {
             let failed_run = problem.evidence.jobs.first();
-            conn.find_index(RUNS_SUCCEEDED, params![idx, namespace, job, failed_run, count.saturating_sub(1)])
+            conn.find_index(RUNS_SUCCEEDED, values![after, namespace, job, failed_run, count.saturating_sub(1)])
         }
         EndingSign::VotersRestored => {
-            let changes = conn.rows(VOTER_CHANGES, indexes([after]), |row| Ok((index(row.get(0)?), row.get(1)?)))?;
+            let changes = conn.rows(VOTER_CHANGES, values![after], |row| Ok((row.index_at(0)?, row.get(1)?)))?;
             Ok(changes.into_iter().find(|(_, change)| problem.ends_with_voters(*change)).map(|(entry, _)| entry))
         }
     }
 }
 
-/// Returns the first index between `after` and `before` at which the problem's job is known to be gone.
-pub(super) fn job_gone(conn: &Connection, problem: &Problem, after: Index, before: Index) -> Sqlite<Option<Index>> {
-    conn.find_index(JOB_GONE, params![stored(after), problem.namespace, problem.object, stored(before)])
+/// Returns the first entry between `after` and `before` that removed the problem's job, or the first snapshot without it.
+pub(crate) fn job_gone(conn: &Connection, problem: &Problem, after: Index, before: Index) -> Result<Option<Index>> {
+    let sql = format!(
+        "SELECT min(idx) FROM (
+             SELECT min(idx) AS idx FROM job_row
+              WHERE idx > ?1 AND idx < ?4 AND namespace = ?2 AND job = ?3 AND status IS NULL
+             UNION ALL
+             SELECT min(idx) FROM snapshot
+              WHERE idx > ?1 AND idx < ?4 AND {BEGINS_REPLAY} AND NOT EXISTS (
+                    SELECT 1 FROM job_row WHERE job_row.idx = snapshot.idx AND namespace = ?2 AND job = ?3))"
+    );
+    conn.find_index(&sql, values![after, problem.namespace, problem.object, before])
 }

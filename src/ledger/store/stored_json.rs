@@ -20,3 +20,8 @@ pub(super) fn to_string(value: &impl Serialize) -> io::Result<String> {
     write(&mut json, value)?;
     String::from_utf8(json).map_err(io::Error::other)
 }
+
+/// Returns an error of encoding as one of SQLite.
+pub(super) fn failed(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> rusqlite::Error {
+    rusqlite::Error::ToSqlConversionFailure(error.into())
+}
