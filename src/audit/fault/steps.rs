@@ -134,6 +134,10 @@ impl ParentSteps {
         self.kept = self.kept.split_off(&first);
     }
 
+    pub fn counts(&self) -> Option<Children> {
+        self.counts
+    }
+
     pub fn has_kept_steps(&self) -> bool {
         !self.kept.is_empty()
     }

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::steps::CountStep;
+use super::steps::{CountStep, FaultSteps};
 use super::{Fault, FaultCause, FaultEnd, first_negatives};
 use crate::audit::finding::{Counter, Finding, Rule};
 use crate::audit::restore;
@@ -76,6 +76,12 @@ impl Fault {
         let key_entries = self.key_entries().into_iter().map(|at| at.index);
         let end = self.until.as_ref().map(FaultEnd::index);
         key_entries.chain(self.second_guilty_entry()).chain(end).collect()
+    }
+
+    /// Returns true if the table of this fault needs an entry that is not among the steps.
+    pub(crate) fn lacks_steps(&self, steps: &FaultSteps) -> bool {
+        let steps = steps.of(&self.key());
+        self.key_entries().iter().any(|at| !steps.contains_key(&at.index))
     }
 
     fn second_guilty_entry(&self) -> Option<Index> {

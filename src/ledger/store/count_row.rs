@@ -1,12 +1,12 @@
 //! Reads and writes the table `count_row`, which has each change in a parent's counts of children.
 
 use std::collections::BTreeSet;
-use std::ops::RangeInclusive;
+use std::ops::{ControlFlow, RangeInclusive};
 use std::sync::Arc;
 
-use rusqlite::{Connection, Result};
+use rusqlite::{Connection, Result, Row};
 
-use super::sql::{CachedQueries, ReadColumns, insert, non_empty, values};
+use super::sql::{CachedQueries, ReadColumns, insert, json_list, non_empty, values};
 use crate::fsm::id::Word;
 use crate::fsm::outcome::CountMove;
 use crate::fsm::row::Children;
@@ -57,13 +57,31 @@ pub(crate) fn insert(conn: &Connection, parent: &JobKey, row: &CountRow) -> Resu
 pub(crate) fn in_range(conn: &Connection, indexes: &RangeInclusive<Index>) -> Result<Vec<(JobKey, CountRow)>> {
     let sql = "SELECT idx, namespace, parent, child, old_status, new_status, pending, running, dead FROM count_row
                 WHERE idx BETWEEN ? AND ? ORDER BY idx, id";
-    conn.rows(sql, values![indexes.start(), indexes.end()], |row| {
-        let moved = match row.get(3)? {
-            Some(id) => Some(MovedChild { id, old: Word::new(row.text_at(4)?), new: Word::new(row.text_at(5)?) }),
-            None => None,
-        };
-        Ok((row.job_at(1)?, CountRow { index: row.index_at(0)?, moved, counts: row.children_at(6)? }))
+    conn.rows(sql, values![indexes.start(), indexes.end()], read)
+}
+
+/// Visits the rows up to the index `last` in order. It skips the parents whose IDs are not among these.
+pub(crate) fn each_of_parents(
+    conn: &Connection,
+    parents: &[JobKey],
+    last: Index,
+    mut visit: impl FnMut(JobKey, CountRow) -> Result<()>,
+) -> Result<()> {
+    let sql = "SELECT idx, namespace, parent, child, old_status, new_status, pending, running, dead FROM count_row
+                WHERE idx <= ? AND parent IN (SELECT value FROM json_each(?)) ORDER BY idx, id";
+    let ids = json_list(parents.iter().map(|parent| &*parent.id));
+    conn.each_row(sql, values![last, ids], |row| {
+        let (parent, row) = read(row)?;
+        visit(parent, row).map(ControlFlow::Continue)
     })
+}
+
+fn read(row: &Row<'_>) -> Result<(JobKey, CountRow)> {
+    let moved = match row.get(3)? {
+        Some(id) => Some(MovedChild { id, old: Word::new(row.text_at(4)?), new: Word::new(row.text_at(5)?) }),
+        None => None,
+    };
+    Ok((row.job_at(1)?, CountRow { index: row.index_at(0)?, moved, counts: row.children_at(6)? }))
 }
 
 pub(crate) fn has_any(conn: &Connection, indexes: RangeInclusive<Index>) -> Result<bool> {

@@ -135,6 +135,10 @@ pub(crate) fn newest_snapshot(conn: &Connection) -> Result<Option<Index>> {
     conn.find_index("SELECT max(idx) FROM snapshot", [])
 }
 
+pub(crate) fn all_snapshots(conn: &Connection) -> Result<Vec<Index>> {
+    snapshots(conn, ANY_ROLE, Index(0)..=NEVER)
+}
+
 pub(crate) fn first_snapshot_from(conn: &Connection, first: Index) -> Result<Option<Index>> {
     first_snapshot(conn, ANY_ROLE, first..=NEVER)
 }

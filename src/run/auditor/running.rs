@@ -83,7 +83,11 @@ impl<'a> Auditor<'a> {
                 older: Some(&mut older),
                 ..FindingBatch::whole(&mut results.audited, &results.children)
             };
-            recorder.finish_batch(replay.state(), batch, &mut notes)?;
+            let ledger = recorder.finish_batch(replay.state(), batch, &mut notes)?;
+            // The ledger has supplied the beginnings of the faults that are older than this log.
+            let older_faults: Vec<_> =
+                results.audited.faults.iter().filter(|fault| fault.lacks_steps(&results.steps)).collect();
+            results.steps.extend(ledger.fault_steps(&older_faults, replay.reached.index)?);
         }
         // A ledger that took these findings has applied the copies already.
         older.apply(&mut results.audited.faults);

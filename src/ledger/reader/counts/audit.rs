@@ -132,7 +132,8 @@ impl StoredCounts<'_> {
         let reconstructed = self.reconstructed.clone();
         let scope =
             AuditScope { checked, entries, reconstructed, disputed_entries, json_log, omissions, ..answer.scope };
-        Ok(AuditAnswer { children, scope, reached: self.reached, last: ledger.last, ..answer })
+        let steps = ledger.query(|conn| super::steps::read(conn, &report.faults, self.to))?;
+        Ok(AuditAnswer { children, steps, scope, reached: self.reached, last: ledger.last, ..answer })
     }
 
     /// An entry without a state is taken as counted, because the audit that wrote it has reconstructed its counts.

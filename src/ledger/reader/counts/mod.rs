@@ -1,12 +1,14 @@
 //! Answers `audit` and `timeline` from a ledger.
 //!
 //! This file finds the entries of a range for which the ledger has counts. `jobs.rs` reads the changes of jobs, and
-//! `findings.rs` and `faults.rs` read what the audits of the log have found. `audit.rs` makes a report of them.
+//! `findings.rs` and `faults.rs` read what the audits of the log have found. `steps.rs` reads the entries
+//! behind each fault, and `audit.rs` makes a report of all that.
 
 mod audit;
 mod faults;
 mod findings;
 mod jobs;
+mod steps;
 
 use rusqlite::{Connection, Result as Sqlite, Transaction};
 
