@@ -8,42 +8,62 @@ permissions:
   contents: read
 
 jobs:
-  programs:
+  version:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v4
+      - name: Compare the tag with the version
+        run: |
+          version=$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml)
+          if [ "$GITHUB_REF_NAME" != "v$version" ]; then
+            echo "::error::The tag is $GITHUB_REF_NAME, but Cargo.toml has the version $version."
+            exit 1
+          fi
+
+  linux:
+    needs: version
     strategy:
       matrix:
         include:
-          - { runner: ubuntu-24.04, target: x86_64-unknown-linux-musl }
-          - { runner: ubuntu-24.04-arm, target: aarch64-unknown-linux-musl }
-          - { runner: macos-latest, target: aarch64-apple-darwin }
-          - { runner: macos-latest, target: x86_64-apple-darwin }
+          - { runner: ubuntu-24.04, target: x86_64-unknown-linux-gnu }
+          - { runner: ubuntu-24.04-arm, target: aarch64-unknown-linux-gnu }
     runs-on: ${{ matrix.runner }}
+    # A program needs the C library that it was built with, or a newer one. A static build with musl would need none,
+    # but its allocator is much slower.
+    container: ubuntu:22.04
+    env:
+      TARGET: ${{ matrix.target }}
+    steps:
+      - run: apt-get update && apt-get install -y --no-install-recommends build-essential ca-certificates curl git python3
+      - run: |
+          curl --proto '=https' --tlsv1.2 -sSf https://sh.rustup.rs | sh -s -- -y --profile minimal
+          echo "$HOME/.cargo/bin" >> "$GITHUB_PATH"
+      - uses: actions/checkout@v4
+      - run: .ci/archive "$TARGET"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.target }}
+          path: target/raftscope-*.tar.gz
+
+  macos:
+    needs: version
+    strategy:
+      matrix:
+        target: [aarch64-apple-darwin, x86_64-apple-darwin]
+    runs-on: macos-latest
     env:
       TARGET: ${{ matrix.target }}
     steps:
       - uses: actions/checkout@v4
-      - if: runner.os == 'Linux'
-        run: sudo apt-get update && sudo apt-get install -y musl-tools
       - run: rustup target add "$TARGET"
-      - run: cargo build --release --locked --workspace --target "$TARGET"
-      - run: tar -czf "raftscope-$GITHUB_REF_NAME-$TARGET.tar.gz" LICENSE README.md -C "target/$TARGET/release" raftscope nomad-restart
-      - name: Run the programs of the archive
-        # With the shell named, a command that fails in a pipe fails the step.
-        shell: bash
-        run: |
-          # The macOS runner has an Arm processor, and can run an x86-64 program only if it has Rosetta.
-          if [ "$TARGET" = x86_64-apple-darwin ] && ! arch -x86_64 /usr/bin/true; then
-            echo "::warning::The programs for $TARGET were not run, because this runner cannot run them."
-            exit 0
-          fi
-          tar -xzf "raftscope-$GITHUB_REF_NAME-$TARGET.tar.gz" -C "$RUNNER_TEMP"
-          "$RUNNER_TEMP/raftscope" audit --exit-zero fixtures/horizontal_hey | grep 'Running is -18'
-          "$RUNNER_TEMP/nomad-restart" --version
+      - run: .ci/archive "$TARGET"
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.target }}
-          path: raftscope-*.tar.gz
+          path: target/raftscope-*.tar.gz
 
   debian:
+    needs: version
     runs-on: ubuntu-24.04
     # The package needs the C library that it was built with, or a newer one. An image outlasts a hosted runner.
     container: ubuntu:22.04
@@ -69,6 +89,7 @@ jobs:
           path: dist
 
   install:
+    needs: version
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v4
@@ -77,7 +98,7 @@ jobs:
       - run: .ci/install
 
   draft:
-    needs: [programs, debian, install]
+    needs: [linux, macos, debian, install]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
