@@ -2,7 +2,7 @@
 //! `nomad-restart/JOB`.
 //!
 //! The record is encrypted in the log. Its path, size and sender are readable, and so is the label that names the run
-//! and its status (nomad-restart/README.md). Early versions wrote no label.
+//! and its status (nomad-restart/REFERENCE.md). Early versions wrote no label.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
