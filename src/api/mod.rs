@@ -1,4 +1,4 @@
-//! Answers Nomad's read API from a replayed state, and serves Nomad's web UI on top of it (docs/history.md).
+//! Answers Nomad's read API from a replayed state, and serves Nomad's web UI on top of it (docs/browsing.md).
 //!
 //! `ReadApi` holds the replay. `socket.rs` offers the API on a Unix socket, and `port.rs` on a loopback port that
 //! requires a token. `server.rs` translates HTTP, and `routes.rs` picks the handler. The handlers are grouped by

@@ -1,4 +1,4 @@
-//! Serves Nomad's own web UI at any moment of a log (docs/history.md).
+//! Serves Nomad's own web UI at any moment of a log (docs/browsing.md).
 //!
 //! `agent.rs` starts an empty agent with the user's `nomad` program, and `files.rs` fetches the UI's files from it.
 //! `site.rs` serves them to the browser together with the API. It adds the scripts in `page/` to each page; they draw

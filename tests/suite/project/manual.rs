@@ -48,7 +48,8 @@ fn manual() -> Vec<PathBuf> {
 
 /// The manual, the changelog, and the pages that describe single folders.
 fn all_pages() -> Vec<PathBuf> {
-    let others = ["CHANGELOG.md", "fuzz/README.md", "nomad-restart/README.md"].map(|page| root().join(page));
+    let others = ["CHANGELOG.md", "fuzz/README.md", "nomad-restart/README.md", "nomad-restart/REFERENCE.md"]
+        .map(|page| root().join(page));
     [manual(), others.to_vec(), files_below(&["deploy", "fixtures"], &["md"])].concat()
 }
 
@@ -197,8 +198,8 @@ fn examples() -> Vec<Example> {
 
 /// The program reads the arguments in their order, so it prints the help only if all before `--help` are valid.
 fn parses(arguments: &[String]) -> bool {
-    let own = arguments.iter().map(String::as_str).take_while(|word| *word != "--");
-    raftscope(own.chain(["--help"])).code == 0
+    let before_separator = arguments.iter().map(String::as_str).take_while(|word| *word != "--");
+    raftscope(before_separator.chain(["--help"])).code == 0
 }
 
 #[test]
@@ -263,9 +264,8 @@ fn every_example_that_needs_no_cluster_gets_an_answer() {
         if !is_complete || !runs_alone(&arguments) {
             continue;
         }
-        // These pages write a ledger of another cluster than the scene's, except in the nightly audit.
-        let has_own_ledger = ["README.md", "docs/counts.md"].iter().any(|name| page == root().join(name))
-            && !arguments.iter().any(|word| word == "$NOMAD_DATA");
+        // These pages write a ledger of another cluster than the scene's.
+        let has_own_ledger = ["README.md", "docs/counts.md"].iter().any(|name| page == root().join(name));
         let in_scene = |word: &String| match word.strip_prefix("fixtures/") {
             Some(name) => fixture(name),
             None if has_own_ledger && word == "ledger.db" => "own-ledger.db".to_owned(),
@@ -335,7 +335,7 @@ fn links(text: &str) -> Vec<String> {
 }
 
 fn has_anchor(file: &Path, anchor: &str) -> bool {
-    anchor.is_empty() || anchors(&fs::read_to_string(file).unwrap()).iter().any(|own| own == anchor)
+    anchor.is_empty() || anchors(&fs::read_to_string(file).unwrap()).iter().any(|heading| heading == anchor)
 }
 
 #[test]
@@ -399,7 +399,7 @@ fn every_message_of_the_troubleshooting_page_is_in_the_program() {
 #[test]
 fn the_alert_rules_agree_with_the_manual_and_the_program() {
     let rules: serde_json::Value = serde_saphyr::from_str(&read("deploy/prometheus/raftscope.rules.yml")).unwrap();
-    let page = read("docs/recorder.md");
+    let page = read("docs/alerts.md");
     let help = raftscope(["help", "doctor"]).expect_code(0).stdout;
     let rules = rules["groups"][0]["rules"].as_array().unwrap();
     let alerts: Vec<_> = rules.iter().filter(|rule| rule["alert"].is_string()).collect();
