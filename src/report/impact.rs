@@ -116,12 +116,12 @@ impl<'p> JobImpact<'p> {
         }
     }
 
-    /// Returns `None` if no job was affected or stopped.
+    /// Returns `None` if no job was stopped, and the table would only repeat the incidents.
     pub fn table(&self, divisor: usize) -> Option<ImpactTable> {
         let is_listed = |job: &AffectedJob<'_>| job.incidents.iter().any(|number| *number <= self.last_listed_incident);
         let listed: Vec<_> = self.jobs.iter().filter(|(_, job)| is_listed(job)).collect();
         let stops = &self.mortem.stops;
-        if listed.is_empty() && stops.is_empty() {
+        if stops.is_empty() && !self.adds_to_incidents(&listed) {
             return None;
         }
         let mut rows = Vec::new();
@@ -163,6 +163,13 @@ impl<'p> JobImpact<'p> {
         let fewest = if self.basis == ReportBasis::Live { "Fewest working" } else { "Fewest running" };
         let headings = ["Job", fewest, "Time at that count", "Problems lasted", "From", "To", "Symptoms", "Incident"];
         Some(ImpactTable { headings, rows: shown.to_vec(), notes })
+    }
+
+    /// Returns true if a job has a count of its allocations, or shares an incident with another job.
+    fn adds_to_incidents(&self, jobs: &[&(String, AffectedJob<'_>)]) -> bool {
+        let incidents: Vec<_> = jobs.iter().flat_map(|(_, job)| &job.incidents).collect();
+        incidents.iter().collect::<BTreeSet<_>>().len() < incidents.len()
+            || jobs.iter().any(|(_, job)| !job.lowest_counts(self.clock.today).is_empty())
     }
 
     /// Returns one row that sums up several jobs.

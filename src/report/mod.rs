@@ -19,6 +19,7 @@ pub mod acts;
 pub mod assembly;
 mod axis;
 mod basis;
+mod facts;
 pub mod fit;
 pub mod html;
 mod impact;

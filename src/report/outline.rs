@@ -5,6 +5,7 @@
 
 use std::cmp::Reverse;
 
+use super::facts::ReportFact;
 use super::impact::JobImpact;
 use super::postmortem::{PostMortem, ReportSubject};
 use super::title;
@@ -135,37 +136,38 @@ impl NumberedIncident<'_> {
         }
     }
 
-    /// Returns the sentences that follow the headline in a summary, without their full stops.
-    pub fn explanation(&self, clock: ReportClock) -> Vec<String> {
-        let mut sentences = Vec::new();
-        if (2..=FEW_NAMES).contains(&self.view.names.len()) {
-            sentences.push(format!("Affected: {}", self.view.names.join(", ")));
+    /// Returns the facts that follow the headline in a summary.
+    pub fn explanation(&self, clock: ReportClock) -> Vec<ReportFact> {
+        let view = &self.view;
+        let reason = view.reason.as_deref().map(ReportFact::of_reason);
+        let mut facts = Vec::new();
+        if (2..=FEW_NAMES).contains(&view.names.len()) && !self.headline_has_all_names() {
+            facts.push(ReportFact::new("Affected", view.names.join(", ")));
         }
-        if self.view.cause_in_headline.is_none() {
+        if view.cause_in_headline.is_none() {
             // A proven cause of the main symptom makes the reason unnecessary.
-            let main = self.view.attributions.first();
-            let has_proven_cause = main.and_then(|main| main.act()).is_some_and(|cause| cause.is_proven());
-            if !has_proven_cause && let Some(reason) = &self.view.reason {
-                sentences.push(format!("Reason: {reason}"));
+            let main = view.attributions.first();
+            if !main.and_then(|main| main.act()).is_some_and(|cause| cause.is_proven()) {
+                facts.extend(reason);
             }
             // The cause of another symptom must not read as the cause of the main one.
-            if let Some(main) = main
-                && main.is_unexplained_stage()
-            {
-                sentences.push(main.words(clock.today.time).sentence);
+            let unexplained = main.filter(|main| main.is_unexplained_stage());
+            let cause = view.informative_attributions().find(|cause| !cause.is_about_reaction());
+            for attribution in unexplained.into_iter().chain(cause) {
+                facts.push(ReportFact::of_attribution_briefly(attribution, clock));
             }
-            if let Some(cause) = self.view.informative_attributions().find(|cause| !cause.is_about_reaction()) {
-                sentences.push(cause.words(clock.today.time).sentence);
-            }
-        } else if !self.view.is_open
-            && let Some(reason) = &self.view.reason
-        {
-            sentences.push(format!("Details: {reason}"));
+        } else if !view.is_open {
+            facts.extend(reason);
         }
-        if let Some(ending) = self.view.ending {
-            sentences.push(ending.short_sentence());
-        }
-        sentences
+        facts.extend(view.ending.map(ReportFact::of_ending_briefly));
+        facts
+    }
+
+    /// Returns true if a list of the affected objects would only repeat the headline.
+    pub fn headline_has_all_names(&self) -> bool {
+        let headline = self.view.headline.to_string();
+        let is_named = |name: &String| headline.split([' ', ',', ';', ':']).any(|word| word == name);
+        !self.view.names.is_empty() && self.view.names.iter().all(is_named)
     }
 }
 

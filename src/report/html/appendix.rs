@@ -2,43 +2,44 @@
 
 use maud::{Markup, html};
 
-use super::text::{folding, visible, with_code};
+use super::section::PageSection;
+use super::table::{TableRow, table};
+use super::text::{command, visible, with_code};
 use crate::audit::report::NothingChecked;
 use crate::render::text::brief;
 use crate::report::{ExplainedEntry, ReportPage};
 use crate::types::Index;
 
 /// Renders the entries that the page links to, each explained as by `raftscope why`.
-pub fn entries(page: &ReportPage) -> Markup {
+pub fn entries(page: &ReportPage) -> Option<PageSection> {
     let entries = &page.log.entries;
-    html! {
-        @if !entries.is_empty() {
-            section {
-                h2 { "The entries behind it" }
-                (folding(entries.len(), "What they carried and changed", html! { @for entry in entries { (explained(entry)) } }))
-            }
-        }
+    if entries.is_empty() {
+        return None;
     }
+    let preview = match entries.len() {
+        1 => "what 1 entry carried and changed".to_owned(),
+        count => format!("what {count} entries carried and changed"),
+    };
+    let body = html! { @for entry in entries { (explained(entry)) } };
+    Some(PageSection::new("entries", "The entries behind it", body).linked_as("Entries").folded(preview))
 }
 
 fn explained(entry: &ExplainedEntry) -> Markup {
     let mut lines = entry.lines.iter().map(|line| brief(&visible(line)));
     html! {
         details.entry {
-            summary { (lines.next().unwrap_or_default()) }
+            summary { span.quiet { (entry.index) } " " (lines.next().unwrap_or_default()) }
             // Browsers unfold what a link points into.
             div id=(format!("entry-{}", entry.index)) {
                 ul { @for line in lines { li { (line) } } }
                 @if entry.changes.is_empty() {
                     p.quiet { "It changed nothing." }
                 } @else {
-                    div.wide tabindex="0" role="region" aria-label=(format!("What entry {} changed", entry.index)) { table {
-                        thead { tr { @for column in ["Table", "Row", "Change", "Field", "Before", "After"] { th { (column) } } } }
-                        tbody { @for row in &entry.changes { tr { @for cell in row { td { (visible(cell)) } } } } }
-                    } }
+                    @let headings = ["Table", "Row", "Change", "Field", "Before", "After"];
+                    (table(&format!("What entry {} changed", entry.index), &headings, entry.changes.iter().map(TableRow::plain)))
                 }
                 @if entry.left_out > 0 {
-                    p.quiet { (entry.left_out) " more changes: " code { "raftscope why " (entry.index) } }
+                    p.quiet { (entry.left_out) " more changes: " (command(&format!("raftscope why {}", entry.index))) }
                 }
             }
         }
@@ -46,7 +47,7 @@ fn explained(entry: &ExplainedEntry) -> Markup {
 }
 
 /// Renders the section that describes the evidence, and lists what the page leaves out.
-pub fn about(page: &ReportPage) -> Markup {
+pub fn about(page: &ReportPage) -> PageSection {
     let evidence = &page.report.evidence;
     let fact = |name: &str, value: String| html! { div { dt { (name) } dd { (value) } } };
     let entries = match (evidence.first_index, evidence.last_index) {
@@ -62,24 +63,25 @@ pub fn about(page: &ReportPage) -> Markup {
         [] => String::new(),
         others => format!("; {} would answer otherwise", others.join(", ")),
     };
-    html! {
-        section {
-            h2 { "About this page" }
-            dl.facts {
-                (fact("Evidence", evidence.store.clone()))
-                (fact("Entries", entries))
-                @if page.report.nothing_checked != Some(NothingChecked::NoEntries) {
-                    (fact("Replayed from", base))
-                    (fact("As Nomad", format!("{}, from the {}{other_versions}", page.report.version_words, evidence.rules_from)))
-                }
-                @if evidence.rejected > 0 { (fact("Refused by Nomad", format!("{} entries", evidence.rejected))) }
-                @if evidence.undecodable > 0 { (fact("Undecodable", format!("{} entries", evidence.undecodable))) }
-                @if !page.secrets_shown { (fact("Secrets", "hidden".into())) }
+    about_section(html! {
+        dl.facts {
+            (fact("Evidence", evidence.store.clone()))
+            (fact("Entries", entries))
+            @if page.report.nothing_checked != Some(NothingChecked::NoEntries) {
+                (fact("Replayed from", base))
+                (fact("As Nomad", format!("{}, from the {}{other_versions}", page.report.version_words, evidence.rules_from)))
             }
-            @if !page.left_out.is_empty() {
-                p { "Left out to keep the page small:" }
-                ul { @for text in &page.left_out { li { (with_code(text)) } } }
-            }
+            @if evidence.rejected > 0 { (fact("Refused by Nomad", format!("{} entries", evidence.rejected))) }
+            @if evidence.undecodable > 0 { (fact("Undecodable", format!("{} entries", evidence.undecodable))) }
+            @if !page.secrets_shown { (fact("Secrets", "hidden".into())) }
         }
-    }
+        @if !page.left_out.is_empty() {
+            p { "Left out to keep the page small:" }
+            ul { @for text in &page.left_out { li { (with_code(text)) } } }
+        }
+    })
+}
+
+pub fn about_section(body: Markup) -> PageSection {
+    PageSection::new("about", "About this page", body).linked_as("About")
 }

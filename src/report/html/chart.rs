@@ -101,6 +101,13 @@ fn path(log: &LogView, chart: &Chart, lane: usize) -> String {
     d
 }
 
+/// Returns the counts of a chart if they stay the same after the entry `from`, so that a picture would show nothing.
+pub fn constant_counts(chart: &Chart, from: Index) -> Option<[i64; 3]> {
+    let first = chart.changes.partition_point(|change| change.index <= from).checked_sub(1)?;
+    let (first, later) = chart.changes.get(first..)?.split_first()?;
+    if later.iter().all(|change| change.counts == first.counts) { first.counts } else { None }
+}
+
 /// The part of a picture with one counter.
 struct Lane {
     number: usize,

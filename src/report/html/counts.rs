@@ -2,8 +2,11 @@
 //!
 //! A *fault* is one period in which a job's counts were wrong. A *parent* is a periodic or parameterized job.
 
+use std::collections::BTreeMap;
+
 use maud::{Markup, html};
 
+use super::section::PageSection;
 use super::text::{EntrySet, LISTED, folding, sentence, signed, visible};
 use super::{chart, data};
 use crate::audit::fault::negative::NegativeChildren;
@@ -11,6 +14,10 @@ use crate::audit::fault::{Fault, WrongCount};
 use crate::audit::finding::Finding;
 use crate::audit::words::prose::Prose;
 use crate::audit::words::{self, FaultWords, job_name};
+use crate::cluster::words::counted;
+use crate::doctor::Problem;
+use crate::report::outline::{ReportOutline, numbers};
+use crate::report::postmortem::LaneKey;
 use crate::report::track::CountChange;
 use crate::report::{Chart, LogView, ReportPage};
 use crate::types::{Index, IndexSpan};
@@ -27,40 +34,101 @@ struct FaultRow<'f> {
 
 /// The table below a chart lists at most this many changes.
 const ROWS: usize = 60;
+/// If at most this many jobs have faults, they are all unfolded.
+const FEW_JOBS: usize = 3;
 
-pub fn faults(page: &ReportPage, negatives: &NegativeChildren, explained: &EntrySet) -> Markup {
-    let report = &page.report;
-    let log = &page.log;
-    let faults = words::of_all_with(&report.faults, negatives);
-    let others: Vec<&Finding> = report.findings.iter().filter(|finding| !finding.is_about_evidence()).collect();
-    html! {
-        (tables(&faults, log, explained))
-        @for (i, chart) in log.found.iter().enumerate() {
-            @let faults = faults.iter().filter(|(fault, _)| chart.parent.as_ref() == Some(&fault.key())).collect::<Vec<_>>();
-            (parent(log, i + 1, chart, &faults, explained))
+/// The incidents that consist only of faults which the page explains beside their charts.
+#[derive(Default)]
+pub struct ChartedIncidents {
+    /// Maps the number of an incident to the numbers of its charts.
+    charts: BTreeMap<usize, Vec<usize>>,
+}
+
+impl ChartedIncidents {
+    pub fn of(page: &ReportPage, outline: &ReportOutline<'_>) -> Self {
+        let mut charts = BTreeMap::new();
+        for numbered in &outline.incidents {
+            let problems = numbered.incident.problems.iter();
+            if let Some(numbers) = problems.map(|problem| chart_of_problem(page, problem)).collect() {
+                charts.insert(numbered.number, numbers);
+            }
         }
-        @if !others.is_empty() { section { h2 { "Other findings" } (findings(others, explained)) } }
+        ChartedIncidents { charts }
+    }
+
+    /// Returns the number of the incident's first chart.
+    pub fn chart_of(&self, incident: usize) -> Option<usize> {
+        self.charts.get(&incident)?.first().copied()
+    }
+
+    fn incidents_of(&self, chart: usize) -> Vec<usize> {
+        self.charts.iter().filter(|(_, charts)| charts.contains(&chart)).map(|(incident, _)| *incident).collect()
     }
 }
 
-/// Renders the charts of the parent jobs without a listed fault.
-pub fn other_parents(page: &ReportPage, explained: &EntrySet) -> Markup {
+fn chart_of_problem(page: &ReportPage, problem: &Problem) -> Option<usize> {
+    if problem.check != Problem::WRONG_COUNT {
+        return None;
+    }
+    let job = LaneKey::of(problem);
+    let mut faults = page.report.faults.iter();
+    let fault = faults.find(|fault| fault.since.at.index == problem.since.index && LaneKey::Job(fault.key()) == job)?;
+    chart_of_fault(&page.log, fault)
+}
+
+/// Returns the number of the chart beside which the fault is explained.
+fn chart_of_fault(log: &LogView, fault: &Fault) -> Option<usize> {
+    Some(log.found.iter().position(|chart| chart.parent.as_ref() == Some(&fault.key()))? + 1)
+}
+
+/// Returns the section about the faults. It begins with the `totals` unless the header of the page has said as much.
+pub fn section(
+    page: &ReportPage,
+    totals: Option<&str>,
+    negatives: &NegativeChildren,
+    charted: &ChartedIncidents,
+    explained: &EntrySet,
+) -> Option<PageSection> {
+    let log = &page.log;
+    let faults = words::of_all_with(&page.report.faults, negatives);
+    if faults.is_empty() && log.found.is_empty() && totals.is_none() {
+        return None;
+    }
+    let body = html! {
+        @if let Some(totals) = totals {
+            p { "The counts in Nomad's job summaries were compared with the jobs and allocations that exist. " (totals) }
+        }
+        (tables(&faults, log, explained))
+        @for (chart, number) in log.found.iter().zip(1..) {
+            @let faults = faults.iter().filter(|(fault, _)| chart.parent.as_ref() == Some(&fault.key())).collect::<Vec<_>>();
+            (parent(log, number, chart, &faults, &charted.incidents_of(number), explained))
+        }
+    };
+    let title = if faults.is_empty() { "Nomad's counts" } else { "Wrong counts" };
+    Some(PageSection::new("counts", title, body).linked_as("Counts"))
+}
+
+/// Returns the section with the findings that are neither about counts nor about the evidence.
+pub fn other_findings(page: &ReportPage, explained: &EntrySet) -> Option<PageSection> {
+    let others: Vec<&Finding> = page.report.findings.iter().filter(|finding| !finding.is_about_evidence()).collect();
+    (!others.is_empty()).then(|| PageSection::new("findings", "Other findings", findings(others, explained)))
+}
+
+/// Returns the section with the charts of the parent jobs without a listed fault.
+pub fn other_parents(page: &ReportPage, explained: &EntrySet) -> Option<PageSection> {
     let report = &page.report;
     let log = &page.log;
+    if log.others.is_empty() {
+        return None;
+    }
     let is_wrong = |chart: &Chart| chart.parent.as_ref().is_some_and(|job| report.wrong_outside_filter.contains(job));
     let are_all_right = report.complete && !log.others.iter().any(is_wrong) && report.lists_all_faults();
-    html! {
-        @if !log.others.is_empty() {
-            section {
-                h2 { "Parent jobs" }
-                (folding(log.others.len(), if are_all_right { "Always counted right" } else { "Without a listed fault" }, html! {
-                    @for (i, chart) in log.others.iter().enumerate() {
-                        (parent(log, log.found.len() + i + 1, chart, &[], explained))
-                    }
-                }))
-            }
-        }
-    }
+    let verdict = if are_all_right { "always counted right" } else { "without a listed fault" };
+    let body = html! {
+        @for (chart, number) in log.others.iter().zip(log.found.len() + 1..) { (parent(log, number, chart, &[], &[], explained)) }
+    };
+    let preview = format!("{}, {verdict}", counted(log.others.len(), "job"));
+    Some(PageSection::new("parents", "Parent jobs", body).folded(preview))
 }
 
 /// Renders one row for each job that is or was counted wrong. If there are many, those that have healed are folded.
@@ -83,15 +151,14 @@ fn tables(faults: &[WordedFault<'_>], log: &LogView, explained: &EntrySet) -> Ma
 }
 
 fn table(rows: &[FaultRow<'_>], log: &LogView, explained: &EntrySet) -> Markup {
-    let chart_position = |fault: &Fault| log.found.iter().position(|chart| chart.parent.as_ref() == Some(&fault.key()));
     html! {
         table.faults {
             thead { tr { @for column in ["Job", "Now", "Should be", "Since", "Why", "State"] { th { (column) } } } }
             tbody { @for FaultRow { first_fault: fault, more } in rows { tr {
                 @let name = job_name(&fault.key());
                 th scope="row" {
-                    @match chart_position(fault) {
-                        Some(i) => a href=(format!("#job-{}", i + 1)) { (visible(&name)) },
+                    @match chart_of_fault(log, fault) {
+                        Some(number) => a href={ "#job-" (number) } { (visible(&name)) },
                         None => (visible(&name)),
                     }
                 }
@@ -150,26 +217,33 @@ fn reason(fault: &Fault) -> &'static str {
     }
 }
 
-/// Renders the charts of a parent with its faults beside them. A job that is not a parent gets only the faults.
-fn parent(log: &LogView, number: usize, chart: &Chart, faults: &[&WordedFault<'_>], explained: &EntrySet) -> Markup {
-    let is_open = faults.iter().any(|(fault, _)| fault.wrong_now) || (!faults.is_empty() && log.found.len() <= 3);
+/// Renders the charts of a parent with its faults beside them. A job gets only its faults if it is not a parent, or if
+/// its counts never change.
+fn parent(
+    log: &LogView,
+    number: usize,
+    chart: &Chart,
+    faults: &[&WordedFault<'_>],
+    incidents: &[usize],
+    explained: &EntrySet,
+) -> Markup {
+    let is_wrong_now = faults.iter().any(|(fault, _)| fault.wrong_now);
+    // On a page with many jobs, only the first one is unfolded. The table above them has a row for each.
+    let is_open = !faults.is_empty() && (log.found.len() <= FEW_JOBS || (is_wrong_now && number == 1));
+    let has_picture = !chart.changes.is_empty() && chart::constant_counts(chart, log.range.0).is_none();
     let close_range = faults.first().and_then(|(fault, _)| close_up(log, chart, fault));
     let cards = html! { @for (fault, words) in faults { (card(fault, words, faults.len() == 1, explained)) } };
     html! {
         details.job open[is_open] {
-            summary id=(format!("job-{number}")) {
+            summary {
                 h3 { (visible(&chart.name())) }
-                span.quiet { @match chart.changes.last() {
-                    Some(CountChange { counts: Some(counts), .. }) => @for (i, (name, count)) in chart.lanes().iter().zip(counts).enumerate() {
-                        @if i > 0 { ", " } (name) " " (signed(*count))
-                    },
-                    Some(change) if change.is_unknown() => "its last counts are unknown",
-                    Some(_) => "no longer exists",
-                    None => "",
-                } }
+                span.quiet { (last_counts(chart)) }
+                @if !incidents.is_empty() {
+                    " " span.quiet { "(incident" @if incidents.len() > 1 { "s" } " " (numbers(incidents.iter().copied())) ")" }
+                }
             }
-            @if chart.changes.is_empty() { (cards) } @else {
-                div.beside {
+            div id={ "job-" (number) } class=[has_picture.then_some("beside")] {
+                @if has_picture {
                     div {
                         @let caption = if log.types.is_empty() { "The state," } else { "The whole log," };
                         (chart::figure(log, number, chart, chart::ChartView { range: log.range, caption }))
@@ -180,9 +254,26 @@ fn parent(log: &LogView, number: usize, chart: &Chart, faults: &[&WordedFault<'_
                         (data::track(number, &chart.changes))
                     }
                     div { (cards) (changes(chart, close_range.unwrap_or(log.range))) }
+                } @else if faults.is_empty() {
+                    p.quiet { "The evidence shows no change of its counts." }
+                } @else {
+                    (cards)
                 }
             }
         }
+    }
+}
+
+fn last_counts(chart: &Chart) -> String {
+    match chart.changes.last() {
+        Some(CountChange { counts: Some(counts), .. }) => {
+            let counts =
+                chart.lanes().into_iter().zip(counts).map(|(name, count)| format!("{name} {}", signed(*count)));
+            counts.collect::<Vec<_>>().join(", ")
+        }
+        Some(change) if change.is_unknown() => "its last counts are unknown".to_owned(),
+        Some(_) => "no longer exists".to_owned(),
+        None => String::new(),
     }
 }
 

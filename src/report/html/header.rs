@@ -127,7 +127,6 @@ fn head(page: &ReportPage, outlook: Outlook, answer: &str, more: &str) -> Markup
         Outlook::Error => ("✗", "error"),
     };
     html! {
-        p.quiet { (super::TITLE) }
         h1.(class) { span { (sign) } " " (visible(answer.trim_end_matches('.'))) }
         p { (more) }
         @if !report.complete && report.nothing_checked.is_none() && report.evidence.partial_source().is_none() {

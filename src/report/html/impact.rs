@@ -1,20 +1,20 @@
 //! The table of the impact on each job.
 
-use maud::{Markup, html};
+use maud::html;
 
-use super::text::{visible, with_code};
+use super::section::PageSection;
+use super::table::{TableRow, table};
+use super::text::with_code;
 use crate::report::impact::JobImpact;
 
-pub fn section(impact: &JobImpact<'_>, divisor: usize) -> Markup {
-    let Some(table) = impact.table(divisor) else { return html! {} };
-    html! {
-        section #impact {
-            h2 { "Impact by job" }
-            div.wide tabindex="0" role="region" aria-label="Impact by job" { table {
-                thead { tr { @for heading in table.headings { th { (heading) } } } }
-                tbody { @for cells in &table.rows { tr { @for cell in cells { td { (visible(cell)) } } } } }
-            } }
-            p.quiet { (with_code(&table.notes)) }
-        }
-    }
+const TITLE: &str = "Impact by job";
+
+pub fn section(impact: &JobImpact<'_>, divisor: usize) -> Option<PageSection> {
+    let jobs = impact.table(divisor)?;
+    let body = html! {
+        (table(TITLE, &jobs.headings, jobs.rows.iter().map(TableRow::plain)))
+        p.note { (with_code(&jobs.notes)) }
+    };
+    let preview = "how few allocations each job had left, and for how long";
+    Some(PageSection::new("impact", TITLE, body).linked_as("Impact").folded_if_long(jobs.rows.len(), preview))
 }

@@ -2,7 +2,8 @@
 
 use maud::html;
 
-use super::{frame, header, shared_sections, text, unexamined};
+use super::counts::ChartedIncidents;
+use super::{PageContext, appendix, frame, header, shared_sections, text, unexamined};
 use crate::audit::report::{AuditReport, EvidenceSummary, FailOn, MissingEntries, NothingChecked};
 use crate::cluster::words::abridged;
 use crate::ledger::LedgerGap;
@@ -42,12 +43,13 @@ pub fn of_ledger(evidence: &LedgerEvidence<'_>, mortem: &PostMortem, divisor: us
         @for warning in gap_warnings(evidence.gaps) { p.warn { (warning) } }
         @for doubt in evidence.doubts { p.warn { strong { "Incomplete: " } (doubt) "." } }
     };
-    let main = html! {
-        (shared_sections(&page, mortem, &outline, &moments, divisor))
-        h2 { "About this page" }
+    let charted = ChartedIncidents::default();
+    let context = PageContext { page: &page, mortem, outline: &outline, moments: &moments, charted: &charted, divisor };
+    let mut sections = shared_sections(&context);
+    sections.push(appendix::about_section(html! {
         p { "This page was made from a ledger. A report on a server's log also explains single entries, and draws Nomad's counts." }
-    };
-    frame(&page, review_title.as_ref().unwrap_or(title), header, main)
+    }));
+    frame(&page, review_title.as_ref().unwrap_or(title), &header, &sections)
 }
 
 fn gap_warnings(gaps: &[LedgerGap]) -> Vec<String> {

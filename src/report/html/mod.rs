@@ -14,8 +14,11 @@ use crate::report::fit::{fitted, limited};
 use crate::report::outline::ReportOutline;
 use crate::report::postmortem::{PostMortem, ReportSubject};
 use crate::report::sections::ReportSection;
+use counts::ChartedIncidents;
+use section::PageSection;
 
 mod appendix;
+mod bars;
 mod chart;
 mod cluster;
 mod counts;
@@ -23,10 +26,12 @@ mod data;
 mod grid;
 mod header;
 mod impact;
+mod incidents;
 mod ledger;
-mod overview;
-mod problems;
+mod look;
 mod review;
+mod section;
+mod table;
 mod text;
 mod timeline;
 mod unexamined;
@@ -43,16 +48,27 @@ const SCRIPT: &str = include_str!("page.js");
 pub const MARK: &str = "<!DOCTYPE html><html lang=\"en\"><head><meta charset=\"utf-8\">\
                         <meta name=\"generator\" content=\"raftscope";
 
+/// What the sections about problems are made from.
+#[derive(Clone, Copy)]
+struct PageContext<'c> {
+    page: &'c ReportPage,
+    mortem: &'c PostMortem,
+    outline: &'c ReportOutline<'c>,
+    moments: &'c text::Moments<'c>,
+    charted: &'c ChartedIncidents,
+    /// Each size budget is divided by this number.
+    divisor: usize,
+}
+
 /// Renders a page that has only the audit.
 pub fn page(page: &ReportPage) -> String {
     let explained = explained(page);
-    document(
-        page,
-        TITLE,
-        header::of_audit(page),
-        html! { (counts::faults(page, &NegativeChildren::default(), &explained)) (cluster::section(&page.log)) },
-        &explained,
-    )
+    let charted = ChartedIncidents::default();
+    let mut sections = Vec::new();
+    sections.extend(counts::section(page, None, &NegativeChildren::default(), &charted, &explained));
+    sections.extend(counts::other_findings(page, &explained));
+    sections.extend(cluster::section(&page.log));
+    document(page, TITLE, &header::of_audit(page), sections, &explained)
 }
 
 /// Renders the problems and their timeline together with the audit. Each size budget is divided by `divisor`.
@@ -63,75 +79,57 @@ pub fn post_mortem(full: &ReportPage, mortem: &PostMortem, divisor: usize) -> St
     let page = &limited(page, mortem.limit);
     let explained = explained(page);
     let moments = text::Moments { explained: &explained, today: mortem.doctor.at.time };
-    let counts = counts::faults(page, &mortem.negatives, &explained);
-    let problems = shared_sections(full, mortem, &outline, &moments, divisor);
-    let findings = html! {
-        @if mortem.is_about_counts() { (counts) (problems) } @else {
-            (problems)
-            @if page.report.nothing_checked.is_none() {
-                h2 { @if full.report.faults.is_empty() { "Nomad's counts" } @else { "Wrong counts" } }
-                p { "The counts in Nomad's job summaries were compared with the jobs and allocations that exist. " (page.totals) }
-            }
-            (counts)
-        }
-        @if mortem.subject == ReportSubject::Cluster { (cluster::section(&page.log)) }
-    };
-    document(page, &outline.title, header, findings, &explained)
+    let charted = ChartedIncidents::of(page, &outline);
+    let context = PageContext { page: full, mortem, outline: &outline, moments: &moments, charted: &charted, divisor };
+    let mut sections = shared_sections(&context);
+    let lacks_totals = !mortem.is_about_counts() && page.report.nothing_checked.is_none();
+    let totals = lacks_totals.then_some(page.totals.as_str());
+    if let Some(counts) = counts::section(page, totals, &mortem.negatives, &charted, &explained) {
+        sections.insert(if mortem.is_about_counts() { 0 } else { sections.len() }, counts);
+    }
+    sections.extend(counts::other_findings(page, &explained));
+    if mortem.subject == ReportSubject::Cluster
+        && let Some(cluster) = cluster::section(&page.log)
+    {
+        // The page of a cluster without problems has little else to show.
+        sections.push(if outline.lists_problems() { cluster } else { cluster.unfolded() });
+    }
+    document(page, &outline.title, &header, sections, &explained)
 }
 
-/// Renders the sections that the page of a log and the page of a ledger have in common.
-fn shared_sections(
-    page: &ReportPage,
-    mortem: &PostMortem,
-    outline: &ReportOutline<'_>,
-    moments: &text::Moments<'_>,
-    divisor: usize,
-) -> Markup {
-    let may_repeat_title = outline.has_one_incident() && !mortem.is_about_counts() && !mortem.begins_with_review();
-    let page_heading = may_repeat_title.then_some(outline.title.as_str());
-    let mut sections = vec![
-        (ReportSection::Summary, overview::section(page, mortem, outline)),
+/// Returns the sections that the page of a log and the page of a ledger have in common.
+fn shared_sections(context: &PageContext<'_>) -> Vec<PageSection> {
+    let PageContext { mortem, outline, divisor, .. } = *context;
+    // The list of the incidents is the page's summary too.
+    let mut sections = [
+        (ReportSection::Summary, incidents::section(context)),
         (ReportSection::Impact, impact::section(&outline.impact, divisor)),
         (ReportSection::Review, review::section(mortem, divisor)),
-        (ReportSection::Incidents, problems::section(mortem, outline, page_heading, moments, divisor)),
         (ReportSection::Unexamined, unexamined::section(mortem, outline.clock, divisor)),
-        (ReportSection::Timeline, timeline::section(page, mortem, outline, moments, divisor)),
+        (ReportSection::Timeline, timeline::section(context)),
     ];
-    sections.retain(|(_, markup)| !markup.0.is_empty());
-    sections.sort_by_key(|(section, _)| section.sort_key(mortem, outline));
-    html! {
-        nav { @for (section, _) in sections.iter().skip(1) { (link(*section)) } }
-        @for (_, markup) in sections { (markup) }
-    }
-}
-
-fn link(section: ReportSection) -> Markup {
-    let (target, name) = match section {
-        ReportSection::Summary => ("#overview", "Overview"),
-        ReportSection::Impact => ("#impact", "Impact by job"),
-        ReportSection::Incidents => ("#problems", "Incidents"),
-        ReportSection::Unexamined => ("#unexamined", "Not examined"),
-        ReportSection::Review => ("#review", "Review of the period"),
-        ReportSection::Timeline => ("#timeline", "Timeline"),
-    };
-    html! { a href=(target) { (name) } }
+    sections.sort_by_key(|(kind, _)| kind.sort_key(mortem, outline));
+    sections.into_iter().filter_map(|(_, section)| section).collect()
 }
 
 fn explained(page: &ReportPage) -> text::EntrySet {
     page.log.entries.iter().map(|entry| entry.index).collect()
 }
 
-fn document(page: &ReportPage, title: &str, header: Markup, findings: Markup, explained: &text::EntrySet) -> String {
-    let main = html! {
-        (findings)
-        (counts::other_parents(page, explained))
-        (appendix::entries(page))
-        (appendix::about(page))
-    };
-    frame(page, title, header, main)
+fn document(
+    page: &ReportPage,
+    title: &str,
+    header: &Markup,
+    mut sections: Vec<PageSection>,
+    explained: &text::EntrySet,
+) -> String {
+    sections.extend(counts::other_parents(page, explained));
+    sections.extend(appendix::entries(page));
+    sections.push(appendix::about(page));
+    frame(page, title, header, &sections)
 }
 
-fn frame(page: &ReportPage, title: &str, header: Markup, main: Markup) -> String {
+fn frame(page: &ReportPage, title: &str, header: &Markup, sections: &[PageSection]) -> String {
     let generator = concat!("raftscope ", env!("CARGO_PKG_VERSION"));
     let policy = format!(
         "default-src 'none'; style-src '{}'; script-src '{}'; img-src data:; base-uri 'none'; form-action 'none'",
@@ -154,10 +152,11 @@ fn frame(page: &ReportPage, title: &str, header: Markup, main: Markup) -> String
             }
             body {
                 (chart::definitions(&page.log))
-                header { (header) }
-                main {
-                    (main)
+                header {
+                    div.top { p.quiet { (TITLE) } (section::navigation(sections)) }
+                    (header)
                 }
+                main { (section::all(sections)) }
                 (data::times(&page.log))
                 script { (PreEscaped(SCRIPT)) }
             }

@@ -184,5 +184,19 @@
     for (let part = document.getElementById(location.hash.slice(1)); part; part = part.parentElement) if (part.tagName === "DETAILS") part.open = true;
   };
   addEventListener("hashchange", unfold);
+  // A second click on a link changes no address, but its target may have been folded again.
+  addEventListener("click", (event) => {
+    if (event.target.closest("a")?.hash === location.hash) unfold();
+  });
+  // Paper cannot be unfolded. The style sheet does the same for browsers that support it.
+  let folded = [];
+  addEventListener("beforeprint", () => {
+    folded = [...document.querySelectorAll("details:not([open])")];
+    for (const details of folded) details.open = true;
+    for (const chart of charts) chart.draw();
+  });
+  addEventListener("afterprint", () => {
+    for (const details of folded) details.open = false;
+  });
   unfold();
 })();

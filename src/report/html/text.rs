@@ -9,6 +9,7 @@ use crate::audit::words::prose::{Prose, ProsePart};
 use crate::cluster::words::times;
 use crate::doctor::Mark;
 use crate::render;
+use crate::report::facts::{FactPart, ReportFact};
 use crate::types::Index;
 use crate::types::text::cut;
 
@@ -48,13 +49,31 @@ pub fn sentence(prose: &Prose, explained: &EntrySet) -> Markup {
 pub fn with_code(text: &str) -> Markup {
     html! {
         @for (i, part) in visible(text).split('`').enumerate() {
-            @if i % 2 == 1 { code { (part) } } @else { (part) }
+            @if i % 2 == 1 { (command(part)) } @else { (part) }
         }
     }
 }
 
+/// Renders a command that wraps only between its words, and that one click selects whole.
+pub fn command(text: &str) -> Markup {
+    html! {
+        code {
+            @for (i, word) in visible(text).split(' ').enumerate() {
+                @if i > 0 { " " }
+                // Browsers also break a line at hyphens and slashes.
+                @if word.chars().all(|c| c.is_ascii_alphanumeric()) { (word) } @else { span.word { (word) } }
+            }
+        }
+    }
+}
+
+/// Renders a value after its label.
+pub fn labelled(label: &str, is_repair: bool, value: &Markup) -> Markup {
+    html! { span class=(if is_repair { "fact repair" } else { "fact" }) { b { (label) ":" } " " (value) } }
+}
+
 /// The number of an entry, as a link if the page explains the entry.
-fn entry_number(index: Index, explained: &EntrySet) -> Markup {
+pub fn entry_number(index: Index, explained: &EntrySet) -> Markup {
     html! { @if explained.contains(&index) { a href=(format!("#entry-{index}")) { (index) } } @else { (index) } }
 }
 
@@ -68,7 +87,7 @@ pub fn more(title: &str, rest: Markup) -> Markup {
     html! { details.more { summary { (title) } (rest) } }
 }
 
-/// Renders points in the log as a time and an entry number.
+/// Renders points in the log as a time and an entry number, and the facts that have such points.
 pub struct Moments<'m> {
     pub explained: &'m EntrySet,
     /// Times of this day need no date.
@@ -76,6 +95,22 @@ pub struct Moments<'m> {
 }
 
 impl Moments<'_> {
+    pub fn facts(&self, facts: &[ReportFact]) -> Markup {
+        html! { @for fact in facts { (labelled(&fact.label, fact.is_repair(), &self.value(fact))) } }
+    }
+
+    fn value(&self, fact: &ReportFact) -> Markup {
+        html! {
+            @for part in &fact.parts {
+                @match part {
+                    FactPart::Text(text) => (visible(text)),
+                    FactPart::Command(text) => (command(text)),
+                    FactPart::Moment(mark) => (self.at(*mark)),
+                }
+            }
+        }
+    }
+
     pub fn at(&self, mark: Mark) -> Markup {
         html! {
             @if let Some(time) = mark.time {

@@ -7,17 +7,19 @@ use std::cmp::Reverse;
 
 use maud::{Markup, html};
 
+use super::PageContext;
 use super::grid::{SHORTEST, TimeGrid, percent};
-use super::problems::{ENDED, ERROR, WARNING, look};
-use super::text::{Moments, more, visible, with_code};
-use crate::cluster::words::counted;
+use super::look::{ENDED, ERROR, WARNING, look};
+use super::section::PageSection;
+use super::table::{TableRow, table};
+use super::text::{Moments, command, more, visible, with_code};
+use crate::cluster::words::{capitalized, counted};
 use crate::doctor::{Mark, Problem, ProblemCause, ProblemObject, check_words};
-use crate::report::ReportPage;
 use crate::report::axis::TimeAxis;
 use crate::report::fit::Allowance;
 use crate::report::lanes::{self, ActMark, TimelineLane};
-use crate::report::outline::{ReportClock, ReportOutline};
-use crate::report::postmortem::{PostMortem, ReportSubject};
+use crate::report::outline::ReportClock;
+use crate::report::postmortem::ReportSubject;
 use crate::report::timeline::problems::problem_events;
 use crate::report::timeline::{RowKind, TimelineTable};
 
@@ -48,46 +50,35 @@ struct Bar<'p> {
     row: usize,
 }
 
-pub fn section(
-    page: &ReportPage,
-    mortem: &PostMortem,
-    outline: &ReportOutline<'_>,
-    moments: &Moments<'_>,
-    divisor: usize,
-) -> Markup {
-    let table =
+pub fn section(context: &PageContext<'_>) -> Option<PageSection> {
+    const ABOUT_LANES: &str = "the problems and the acts of each job and node";
+    let PageContext { mortem, outline, divisor, .. } = *context;
+    let events =
         outline.is_filtered.then(|| TimelineTable::of(mortem, outline, divisor)).filter(|table| !table.rows.is_empty());
     let has_lanes = outline.lists_problems() && !matches!(mortem.subject, ReportSubject::Job(_));
+    let section = |body| PageSection::new("timeline", "Timeline", body);
+    let Some(events) = events else {
+        return has_lanes.then(|| section(all_lanes(context)).folded(ABOUT_LANES));
+    };
+    let body = html! {
+        (rows(&events, outline.clock))
+        @if has_lanes { (more(&capitalized(ABOUT_LANES), all_lanes(context))) }
+    };
+    Some(section(body).folded_if_long(events.rows.len(), counted(events.rows.len(), "event")))
+}
+
+fn rows(events: &TimelineTable, clock: ReportClock) -> Markup {
+    let cells: Vec<_> = events.rows.iter().map(|row| row.cells(clock)).collect();
+    let rows =
+        events.rows.iter().zip(&cells).map(|(row, cells)| TableRow { cells, is_emphasized: row.kind.is_emphasized() });
     html! {
-        @if table.is_some() || has_lanes {
-            section #timeline {
-                h2 { "Timeline" }
-                @if let Some(table) = &table { (rows(table, outline.clock)) }
-                @if has_lanes { (all_lanes(page, mortem, outline, moments, divisor)) }
-            }
-        }
+        (table("Timeline", &TimelineTable::headings(clock), rows))
+        @if let Some(note) = &events.note { p.note { (with_code(note)) } }
     }
 }
 
-fn rows(table: &TimelineTable, clock: ReportClock) -> Markup {
-    html! {
-        div.wide.events tabindex="0" role="region" aria-label="Timeline" { table {
-            thead { tr { @for heading in TimelineTable::headings(clock) { th { (heading) } } } }
-            tbody { @for row in &table.rows {
-                tr.decisive[row.kind.is_emphasized()] { @for cell in row.cells(clock) { td { (visible(&cell)) } } }
-            } }
-        } }
-        @if let Some(note) = &table.note { p.quiet { (with_code(note)) } }
-    }
-}
-
-fn all_lanes(
-    page: &ReportPage,
-    mortem: &PostMortem,
-    outline: &ReportOutline<'_>,
-    moments: &Moments<'_>,
-    divisor: usize,
-) -> Markup {
+fn all_lanes(context: &PageContext<'_>) -> Markup {
+    let PageContext { page, mortem, outline, moments, divisor, .. } = *context;
     let ends = |problem: &Problem| [Some(problem.since), problem.until, problem.cause.as_ref().map(ProblemCause::at)];
     let points: Vec<Mark> = mortem.doctor.problems.iter().flat_map(ends).flatten().chain([mortem.doctor.at]).collect();
     let grid = &TimeGrid::spanning(&points, page, mortem, divisor);
@@ -124,7 +115,7 @@ fn all_lanes(
 fn not_drawn(lanes: usize) -> Markup {
     html! {
         @if lanes > 0 {
-            p.quiet { "This page has no room for " (counted(lanes, "more lane")) "; " code { "--filter job=NAME" } " draws one." }
+            p.quiet { "This page has no room for " (counted(lanes, "more lane")) "; " (command("--filter job=NAME")) " draws one." }
         }
     }
 }
@@ -181,7 +172,7 @@ impl Drawing<'_> {
                 }
                 ol {
                     @if left_out > 0 {
-                        li.quiet { (left_out) " more; see " code { "raftscope history" } " and " code { "raftscope doctor --all" } }
+                        li.quiet { (left_out) " more; see " (command("raftscope history")) " and " (command("raftscope doctor --all")) }
                     }
                     (self.event_list(&bars, &marks))
                 }

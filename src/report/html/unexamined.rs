@@ -3,6 +3,8 @@
 
 use maud::{Markup, html};
 
+use super::section::PageSection;
+use super::table::{TableRow, table};
 use super::text::{visible, with_code};
 use crate::report::outline::ReportClock;
 use crate::report::postmortem::PostMortem;
@@ -19,16 +21,11 @@ pub(super) fn warning(mortem: &PostMortem, clock: ReportClock) -> Markup {
     }
 }
 
-pub(super) fn section(mortem: &PostMortem, clock: ReportClock, divisor: usize) -> Markup {
-    let Some(table) = UnexaminedTable::of(mortem, clock, divisor) else { return html! {} };
-    html! {
-        section #unexamined {
-            h2 { (TITLE) }
-            div.wide tabindex="0" role="region" aria-label=(TITLE) { table {
-                thead { tr { @for heading in table.headings { th { (heading) } } } }
-                tbody { @for cells in &table.rows { tr { @for cell in cells { td { (visible(cell)) } } } } }
-            } }
-            p.quiet { (with_code(&table.notes)) }
-        }
-    }
+pub(super) fn section(mortem: &PostMortem, clock: ReportClock, divisor: usize) -> Option<PageSection> {
+    let list = UnexaminedTable::of(mortem, clock, divisor)?;
+    let body = html! {
+        (table(TITLE, &list.headings, list.rows.iter().map(TableRow::plain)))
+        p.note { (with_code(&list.notes)) }
+    };
+    Some(PageSection::new("unexamined", TITLE, body).linked_as("Not examined"))
 }

@@ -2,14 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::text::{command, plain};
+use super::text::{fact, plain};
 use crate::cluster::words::{counted, first_of};
-use crate::doctor::{
-    CauseAttribution, Incident, IncidentView, Problem, ProblemCause, ProblemHint, ProblemObject, ProblemRepair,
-    ProblemSeverity, ProblemView, ViewPeriod,
-};
+use crate::doctor::{Incident, IncidentView, Problem, ProblemCause, ProblemObject, ProblemSeverity, ProblemView};
+use crate::report::facts::{self, ReportFact};
 use crate::report::fit::Allowance;
-use crate::report::length;
 use crate::report::outline::{IncidentRank, NumberedIncident, ReportClock, ReportOutline};
 
 /// At most this many incidents get a subsection, and as many again get one line.
@@ -17,7 +14,6 @@ const INCIDENTS: usize = 40;
 /// An incident describes this many problems besides the one in its headline. With more, it lists up to `NAMES` names.
 const PROBLEMS: usize = 5;
 const NAMES: usize = 30;
-const REPAIRS: usize = 3;
 /// Only this many hints are listed, because those for the jobs of one incident are much alike.
 const HINTS: usize = 2;
 
@@ -82,18 +78,8 @@ fn details(numbered: &NumberedIncident<'_>, known_headline: Option<&str>, clock:
     if Some(&*headline) != known_headline {
         items.push(format!("**What:** {}", plain(&headline)));
     }
-    if let Some(reason) = &view.reason {
-        items.push(format!("**Reason:** {}", plain(reason)));
-    }
-    let earlier_start = view.earlier_start.map(|start| format!("; the incident began at {}", clock.at(start)));
-    let beyond_period = earlier_start.unwrap_or_default() + &view.later_end_words(|end| clock.time(end));
-    items.push(format!("**When:** {}{beyond_period}", period(view.period, clock)));
-    for attribution in view.attributions.iter().filter(|attribution| !attribution.is_routine()) {
-        items.push(cause(attribution, clock));
-    }
-    if let Some(ending) = view.ending {
-        items.push(format!("**End:** {}", plain(&ending.sentence(clock.today.time))));
-    }
+    let account = facts::of_incident(view, clock);
+    items.extend(account.iter().filter(|line| !line.is_routine).map(|line| fact(line, clock)));
     // The restarts within a crash loop would only be counted a second time.
     let is_repeated = |problem: &Problem| view.lead.is_some_and(|lead| problem.is_covered_by(lead));
     let members: Vec<_> = view.members().filter(|member| !is_repeated(member.problem)).take(PROBLEMS + 1).collect();
@@ -105,58 +91,30 @@ fn details(numbered: &NumberedIncident<'_>, known_headline: Option<&str>, clock:
         }
         _ => items.push(affected(&numbered.incident, NAMES)),
     }
-    if let Some(whole) = &view.part_of {
-        items.push(format!("**Part of:** {}", plain(whole)));
-    }
-    if let Some(next) = view.next {
-        items.push(format!("**Next:** {}", command(next)));
-    }
-    if let Some(repairs) = repairs(view) {
-        items.push(repairs);
-    }
-    items.extend(view.hints.iter().take(HINTS).map(hint));
+    items.extend(repairs(view, clock));
+    items.extend(view.hints.iter().take(HINTS).map(|hint| fact(&ReportFact::of_hint(hint), clock)));
     if view.hints.len() > HINTS
         && let Some(last) = items.last_mut()
     {
         *last += &format!(" `raftscope doctor --all` lists {}.", counted(view.hints.len() - HINTS, "more hint"));
     }
+    items.extend(view.next.map(|next| fact(&ReportFact::next(next), clock)));
     format!("\n### {}\n\n{}", title(numbered), items.iter().map(|item| format!("- {item}\n")).collect::<String>())
-}
-
-fn hint(hint: &ProblemHint) -> String {
-    let mut parts = vec!["**Hint:**".to_owned(), plain(&hint.before)];
-    if let Some(text) = &hint.command {
-        parts.push(command(text));
-    }
-    parts.retain(|part| !part.is_empty());
-    let space = if hint.after.starts_with(' ') { " " } else { "" };
-    format!("{}{space}{}", parts.join(" "), plain(&hint.after))
 }
 
 /// Returns a minor incident as one item of a list.
 fn line(numbered: &NumberedIncident<'_>, clock: ReportClock) -> String {
     let view = &numbered.view;
     let mut sentences = vec![format!("{} ({})", plain(&view.headline.to_string()), numbered.when(clock))];
-    if let Some(reason) = &view.reason {
-        sentences.push(format!("**Reason:** {}", plain(reason)));
-    }
-    sentences.extend(view.informative_attributions().map(|attribution| cause(attribution, clock)));
-    if let Some(ending) = view.ending {
-        sentences.push(plain(&ending.short_sentence()));
-    }
-    if names(&numbered.incident).len() > 1 {
+    let mut facts: Vec<_> = view.reason.as_deref().map(ReportFact::of_reason).into_iter().collect();
+    facts.extend(view.informative_attributions().map(|attribution| ReportFact::of_attribution(attribution, clock)));
+    facts.extend(view.ending.map(ReportFact::of_ending_briefly));
+    sentences.extend(facts.iter().map(|line| fact(line, clock)));
+    if names(&numbered.incident).len() > 1 && !numbered.headline_has_all_names() {
         sentences.push(affected(&numbered.incident, PROBLEMS));
     }
-    if let Some(repairs) = repairs(view) {
-        sentences.push(repairs);
-    }
+    sentences.extend(repairs(view, clock));
     format!("- **{}:** {}.\n", title(numbered), sentences.join(". "))
-}
-
-fn cause(attribution: &CauseAttribution<'_>, clock: ReportClock) -> String {
-    let words = attribution.words(clock.today.time);
-    let at = words.at.map(|at| format!(" ({})", clock.at(at))).unwrap_or_default();
-    format!("**{}:** {}{at}", words.label, plain(&words.clause))
 }
 
 /// Returns the names of the affected objects. The jobs come last, because the table of the impact has them too. Nodes
@@ -173,21 +131,15 @@ fn affected(incident: &Incident<'_>, most: usize) -> String {
     format!("**Affected:** {}", first_of(&names, most))
 }
 
-fn repair(repair: &ProblemRepair) -> String {
-    match &repair.note {
-        Some(note) => format!("{} ({})", command(&repair.command), plain(note)),
-        None => command(&repair.command),
+fn repairs(view: &IncidentView<'_>, clock: ReportClock) -> Vec<String> {
+    let mut lines: Vec<_> = facts::repairs(view).iter().map(|repair| fact(repair, clock)).collect();
+    let more = view.repairs.len() - lines.len();
+    if more > 0
+        && let Some(last) = lines.last_mut()
+    {
+        *last += &format!("; `raftscope doctor --all` lists {}", counted(more, "more repair"));
     }
-}
-
-fn repairs(view: &IncidentView<'_>) -> Option<String> {
-    let commands =
-        view.repairs.iter().take(REPAIRS).map(|suggestion| repair(suggestion)).collect::<Vec<_>>().join(", ");
-    let more = match view.repairs.len().saturating_sub(REPAIRS) {
-        0 => String::new(),
-        more => format!("; `raftscope doctor --all` lists {}", counted(more, "more repair")),
-    };
-    (!commands.is_empty()).then(|| format!("**Repair:** {commands}{more}"))
+    lines
 }
 
 /// Returns the problems as a nested list. A proven cause that several problems in a row share is spelled out once.
@@ -216,19 +168,4 @@ fn problems(members: &[ProblemView<'_>], clock: ReportClock) -> String {
         }
     }
     text
-}
-
-fn period(period: ViewPeriod, clock: ReportClock) -> String {
-    let length = length::of_period(period).map(|length| format!(" ({length})")).unwrap_or_default();
-    if let Some([earliest, latest]) = period.ended_between().map(|ends| ends.map(|end| clock.at(end))) {
-        return format!(
-            "from {} to between {earliest}, and {latest}{}{length}",
-            clock.at(period.since),
-            period.doubt()
-        );
-    }
-    match period.until {
-        Some(until) => format!("from {} to {}{length}", clock.at(period.since), clock.at(until)),
-        None => format!("since {}{length}", clock.at(period.since)),
-    }
 }

@@ -1,6 +1,6 @@
 //! Writes the summary: whether incidents are open, how much was affected, and the serious incidents.
 
-use super::text::plain;
+use super::text::{fact, plain};
 use super::unexamined;
 use crate::cluster::acts::job_name;
 use crate::cluster::words::counted;
@@ -85,8 +85,7 @@ fn answer(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
 }
 
 fn item(incident: &NumberedIncident<'_>, clock: ReportClock) -> String {
-    let sentences: String =
-        incident.explanation(clock).iter().map(|sentence| format!(" {}.", plain(sentence))).collect();
+    let sentences: String = incident.explanation(clock).iter().map(|line| format!(" {}.", fact(line, clock))).collect();
     format!(
         "{}. {} ({}).{sentences}\n",
         incident.number,

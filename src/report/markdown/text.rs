@@ -4,6 +4,8 @@
 //! They leave code alone, so each word that could be markup becomes a code span.
 
 use crate::render::text::visible;
+use crate::report::facts::{FactPart, ReportFact};
+use crate::report::outline::ReportClock;
 use crate::types::text::cut;
 
 /// Texts are cut to this many characters.
@@ -24,20 +26,52 @@ pub fn cell(text: &str) -> String {
     escaped(text, Context::TableCell)
 }
 
-/// Formats a command as code, for use outside a table.
-pub fn command(text: &str) -> String {
-    code(&visible(text), Context::Paragraph)
+/// Formats a fact after its label, for use outside a table.
+pub fn fact(fact: &ReportFact, clock: ReportClock) -> String {
+    let mut line = format!("**{}:** ", fact.label);
+    for part in &fact.parts {
+        line += &match part {
+            FactPart::Text(text) => {
+                let before = if text.starts_with(' ') { " " } else { "" };
+                let after = if text.ends_with(' ') { " " } else { "" };
+                format!("{before}{}{after}", plain(text))
+            }
+            FactPart::Command(text) => code(&visible(text), Context::Paragraph),
+            FactPart::Moment(mark) => clock.at(*mark),
+        };
+    }
+    line
+}
+
+/// A code span with the punctuation around it. A word that needs no span is in `before`, and has no `code`.
+struct CodeRun<'t> {
+    before: &'t str,
+    code: String,
+    after: &'t str,
 }
 
 fn escaped(text: &str, context: Context) -> String {
     let text = cut(text, LONGEST_TEXT);
     let text = visible(&text);
-    let words = text.split(' ').filter(|word| !word.is_empty()).enumerate().map(|(position, word)| {
-        match split_punctuation(word) {
-            [_, core, _] if is_inert(core) && !(position == 0 && can_begin_block(word)) => word.to_owned(),
-            [_, "", _] => code(word, context),
-            [before, core, after] => format!("{before}{}{after}", code(core, context)),
+    let mut runs: Vec<CodeRun<'_>> = Vec::new();
+    for (position, word) in text.split(' ').filter(|word| !word.is_empty()).enumerate() {
+        let [before, core, after] = match split_punctuation(word) {
+            [_, core, _] if is_inert(core) && !(position == 0 && can_begin_block(word)) => [word, "", ""],
+            [_, "", _] => ["", word, ""],
+            parts => parts,
+        };
+        match runs.last_mut() {
+            // Neighbouring words share one span, so that a schedule such as `*/20 * * * *` stays in one piece.
+            Some(last) if !last.code.is_empty() && last.after.is_empty() && before.is_empty() => {
+                last.code = format!("{} {core}", last.code);
+                last.after = after;
+            }
+            _ => runs.push(CodeRun { before, code: core.to_owned(), after }),
         }
+    }
+    let words = runs.iter().map(|run| match run.code.as_str() {
+        "" => run.before.to_owned(),
+        text => format!("{}{}{}", run.before, code(text, context), run.after),
     });
     words.collect::<Vec<_>>().join(" ")
 }
@@ -68,7 +102,8 @@ fn split_punctuation(word: &str) -> [&str; 3] {
 /// Returns true if the word, at the start of a line, could begin a list item, a rule or the underline of a heading.
 fn can_begin_block(word: &str) -> bool {
     let number = word.strip_suffix(['.', ')']);
-    word.starts_with(['-', '+', '=']) || number.is_some_and(|number| number.chars().all(|c| c.is_ascii_digit()))
+    word.starts_with(['-', '+', '='])
+        || number.is_some_and(|number| !number.is_empty() && number.chars().all(|c| c.is_ascii_digit()))
 }
 
 /// Returns true if no renderer turns the word into markup. The word must come without its outer punctuation.
@@ -150,6 +185,16 @@ mod tests {
     fn a_code_span_has_both_halves_of_its_brackets() {
         assert_eq!(plain("(vault.read(kv/a)): no"), "(`vault.read(kv/a)`): no");
         assert_eq!(plain("see (a.b)c, a.b=\"c\"."), "see `(a.b)c`, `a.b=\"c\"`.");
+    }
+
+    #[test]
+    fn a_closing_bracket_begins_no_list() {
+        assert_eq!([plain(")"), plain("1)")], [")", "`1`)"]);
+    }
+
+    #[test]
+    fn neighbouring_words_share_a_code_span() {
+        assert_eq!(plain("at \"*/20 * * * *\", @a, @b"), "at \"`*/20 * * * *`\", `@a`, `@b`");
     }
 
     proptest! {

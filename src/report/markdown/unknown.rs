@@ -17,20 +17,20 @@ pub(super) fn section(mortem: &PostMortem, source: &ReportSource, incidents: &[N
         lines.push(format!("The evidence has {more} more such faults; see `raftscope info --json`."));
     }
     if let Some(numbers) = incidents_that(lacks_cause, incidents) {
-        lines.push(format!("What caused {numbers}: the evidence links no act to the problems."));
+        lines.push(format!("Which act, if any, led to {numbers}: the evidence links none."));
     }
     if let Some(numbers) = incidents_that(lacks_common_cause, incidents) {
         lines.push(format!("Whether the problems of {numbers} have a common cause: the evidence shows none."));
     }
     if let Some(numbers) = incidents_that(lacks_proof, incidents) {
         let evidence = mortem.basis().noun();
-        lines.push(format!("Whether what came before {numbers} is the cause: the {evidence} does not prove it."));
+        lines.push(format!("Whether the suspect of {numbers} is the cause: the {evidence} does not prove it."));
     }
     if let Some(numbers) = incidents_that(lacks_sender, incidents) {
         lines.push(format!("Who, if anyone, is behind the cause of {numbers}: the evidence names no sender."));
     }
     if let Some(numbers) = incidents_that(lacks_ending, incidents) {
-        lines.push(format!("What ended {numbers}: the evidence links no act to the end."));
+        lines.push(format!("Which act, if any, ended {numbers}: the evidence links none."));
     }
     if let Some(numbers) = incidents_that(|incident| incident.since.or_earlier, incidents) {
         lines.push(format!("When {numbers} began: the evidence gives only the latest possible time."));

@@ -91,7 +91,7 @@ impl PostMortemRow {
             RowKind::Cause => "cause",
             RowKind::FurtherCause => "further cause",
             RowKind::Repair => "repair",
-            RowKind::Suspect => "came before",
+            RowKind::Suspect => "suspect",
             RowKind::Began => "problem began",
             RowKind::Changed => "symptom",
             RowKind::Ended => "problem ended",

@@ -85,7 +85,7 @@ fn every_output_has_the_same_headline_counts_and_times() {
     let ended = totals.rsplit_once(". ").unwrap().1.split_once(';').unwrap().0;
     let extent = markdown.split_once("This report ").unwrap().1.split_once(". ").unwrap().0;
     let lines = incident(text, "shop/orders");
-    for words in [open, ended, extent, lines[0], lines[1], "since 11:20:33, entry "] {
+    for words in [open, ended, extent, lines[0], lines[1], " 11:20:33, entry "] {
         assert!(markdown.contains(words) && html.contains(words), "{words}");
     }
     let row = lines_about(&["| shop/orders |"], &markdown);

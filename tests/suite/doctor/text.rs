@@ -52,5 +52,6 @@ fn the_command_of_a_hint_is_one_piece_of_code() {
     let folder = tempfile::tempdir().unwrap();
     let page = folder.path().join("report.html");
     run(&["report", "--output", page.to_str().unwrap(), &fixture(OUTAGES_AFTER_12M)]);
-    assert!(std::fs::read_to_string(page).unwrap().contains(&format!("<code>{command}</code>")));
+    let page = std::fs::read_to_string(page).unwrap().replace("<span class=\"word\">", "").replace("</span>", "");
+    assert!(page.contains(&format!("<code>{command}</code>")));
 }

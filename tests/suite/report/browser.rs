@@ -25,7 +25,7 @@ const SEEN: &str = "(() => {
   while (walker.nextNode()) {
     const node = walker.currentNode, parent = node.parentElement;
     if (!node.data.trim() || parent.closest('script, style, [hidden], title')) continue;
-    if (getComputedStyle(parent).visibility === 'hidden') continue;
+    if (!parent.checkVisibility({visibilityProperty: true})) continue;
     const range = document.createRange();
     range.selectNodeContents(node);
     const box = parent instanceof SVGElement ? parent.getBoundingClientRect() : range.getBoundingClientRect();
@@ -224,6 +224,7 @@ fn a_printed_page_is_light_and_without_buttons() {
     browser.call("Emulation.setEmulatedMedia", media);
     assert_eq!(browser.eval("getComputedStyle(document.body).backgroundColor"), "rgb(255, 255, 255)");
     assert_eq!(browser.eval("getComputedStyle(document.querySelector('button')).display"), "none");
+    assert_eq!(browser.eval("document.querySelector('#entry-1609 li').checkVisibility()"), true, "paper has no folds");
     let pdf = browser.call("Page.printToPDF", serde_json::json!({"printBackground": true}));
     assert!(pdf["data"].as_str().unwrap().len() > 10_000);
     no_complaints(&mut browser, &file);
@@ -236,9 +237,10 @@ fn a_lane_opens_by_keyboard_and_200_jobs_take_two_screens() {
     let (_dir, file) = page_of(0, &fixture("incidents/night-2/many-jobs/server.tar.xz"), &[]);
     browser.resize(1280, 800);
     browser.open(&file);
-    let bottom = browser.eval("document.querySelector('#timeline').getBoundingClientRect().bottom");
+    let bottom = browser.eval("document.documentElement.scrollHeight");
     assert!(bottom.as_f64().unwrap() < 1600.0, "{bottom}");
     let is_listed = "document.querySelector('.track li').checkVisibility()";
+    browser.eval("document.querySelector('nav a[href=\"#timeline\"]').click()");
     assert_eq!(browser.eval(is_listed), false);
     browser.eval("document.querySelector('.track summary').focus()");
     browser.press("Enter");
@@ -258,9 +260,50 @@ fn the_first_screen_has_every_serious_incident_and_links_to_its_details() {
     for words in ["autoscaler drained", "pool edge", "prod/reco-ranker", "task otel", "kernel.version", "upload-hook"] {
         assert!(seen.as_str().unwrap().contains(words), "{words}: {seen}");
     }
-    assert_eq!(browser.eval("document.querySelectorAll('#overview .span rect').length"), 9);
-    browser.eval("document.querySelectorAll('#overview .span')[1].click()");
-    let details = browser.eval("document.querySelector(':target').closest('article').innerText");
+    assert_eq!(browser.eval("document.querySelectorAll('#incidents > :is(.incident, .row) .bar rect').length"), 9);
+    let second = "document.querySelectorAll('.incident')[1]";
+    browser.eval(&format!("{second}.querySelector('summary').click()"));
+    let details = browser.eval(&format!("{second}.innerText"));
     assert_eq!(details.as_str().unwrap().matches("is down: 0 of 6").count(), 2, "{details}");
     no_complaints(&mut browser, &file);
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn details_open_on_demand_and_a_repair_is_always_seen() {
+    let mut browser = Browser::start();
+    let (_dir, file) = page_of(0, &fixture("night-1/server.tar.gz"), &[]);
+    let facts_are_seen = "document.querySelector('#incident-7 .fact').checkVisibility()";
+    browser.resize(1360, 846);
+    browser.open(&file);
+    assert!(browser.eval("document.documentElement.scrollHeight").as_u64().unwrap() < 2400);
+    assert_eq!(browser.eval(facts_are_seen), false);
+    assert_eq!(browser.eval("document.querySelector('.repair code').checkVisibility()"), true);
+
+    browser.visit("about:blank");
+    browser.scripts(false);
+    browser.visit(&format!("file://{}#incident-7", file.display()));
+    browser.scripts(true);
+    assert_eq!(browser.eval(facts_are_seen), true, "a link opens an incident without a script");
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn a_command_wraps_only_between_words_and_one_click_selects_it() {
+    /// The words of commands that are on more than one line.
+    const BROKEN: &str = "[...document.querySelectorAll('.incident .word')].filter((word) => word.offsetHeight > 24).map((word) => word.textContent)";
+    let mut browser = Browser::start();
+    let (_dir, file) = page_of(0, &fixture("night-1/server.tar.gz"), &[]);
+    browser.resize(400, 800);
+    browser.open(&file);
+    browser.eval("document.querySelectorAll('details').forEach((details) => { details.open = true; })");
+    assert_eq!(browser.eval(BROKEN), Value::Array(vec![]));
+    assert_eq!(browser.eval("document.documentElement.scrollWidth <= innerWidth"), true);
+    let at = browser.eval(
+        "(() => { const code = document.querySelector('.repair code'); code.scrollIntoView({block: 'center'}); const b = code.getBoundingClientRect(); return [b.left + 12, b.top + 8]; })()",
+    );
+    for event in ["mousePressed", "mouseReleased"] {
+        browser.mouse(event, at[0].as_f64().unwrap(), at[1].as_f64().unwrap());
+    }
+    assert_eq!(browser.eval("getSelection().toString()"), "nomad job revert -namespace=prod checkout 0");
 }

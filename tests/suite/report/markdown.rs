@@ -142,6 +142,16 @@ fn symptoms_have_their_own_column() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
+fn a_blocked_launch_has_its_reason_and_no_unknown_cause() {
+    let log = fixture("night-1/server.tar.gz");
+    let page = crate::report::page::text(&run_to(0, &["report", "-o", "-", "reindex", &log]).stdout);
+    for report in [section(&markdown(&["reindex", &log]), "Causes"), &page] {
+        assert!(report.contains("periodic-1798159260") && !report.contains("unknown"), "{report}");
+    }
+}
+
+#[test]
 fn names_stay_text() {
     let name = "@all [x](http://a.example) <img src=x onerror=y> | `#1` *b* www.a.example\n# c";
     let (_dir, log) = log_of(name);
@@ -162,7 +172,7 @@ fn names_stay_text() {
     }
     assert!(all.contains(&name.replace('\n', "\\n")), "{report}");
     assert!(!["@", "http", "www.", "#", "<"].iter().any(|sign| prose.contains(sign)), "{prose}");
-    assert_eq!(rows(section(&report, "Impact by job"))[0][0], name.replace('\n', "\\n"));
+    assert_eq!(rows(section(&report, "Timeline")).last().unwrap()[3], name.replace('\n', "\\n") + ": wrong count");
 }
 
 #[test]

@@ -4,6 +4,7 @@ use jiff::ToSpan;
 use serde_json::json;
 
 use crate::doctor::{CHECKS_A, LONG_NIGHT, VAULT_NIGHT, lines_about, printed};
+use crate::report::page::passages_with;
 use crate::support::commands::{fixture, run};
 use crate::support::story::{Story, service};
 use crate::support::transcript::{snapshot, transcript};
@@ -33,8 +34,7 @@ impl Outputs {
     /// Returns the terminal's text, the reports' lines about the incident, and the incident's series.
     fn excerpt(&self) -> String {
         let markdown = lines_about(&["- **", "| "], &self.markdown);
-        let block = r#"<div class="cause">"#;
-        let html = lines_about(&[block], &self.html.replace(block, &format!("\n{block}")).replace("</div>", "\n"));
+        let html = passages_with(self.html.split_once("<main>").unwrap().1.split("</section>").next().unwrap(), ": ");
         let metrics = lines_about(&["raftscope_incident_info{"], &self.metrics);
         format!("# Terminal\n{}\n# Markdown\n{markdown}# HTML\n{html}# Metrics\n{metrics}", self.terminal)
     }

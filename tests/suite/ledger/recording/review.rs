@@ -118,7 +118,7 @@ fn the_review_comes_first_and_agrees_with_the_impact() {
 
     let page = ledger.answer(0, &["report", "-o", "-"]).stdout;
     let parts =
-        ["Review of 2026-12-28</h1>", "id=\"review\"", "id=\"overview\"", "id=\"impact\"", "made from a ledger"];
+        ["Review of 2026-12-28</h1>", "id=\"review\"", "id=\"incidents\"", "id=\"impact\"", "made from a ledger"];
     assert!(parts.map(|part| page.find(part).unwrap()).is_sorted());
 }
 

@@ -43,6 +43,8 @@ pub fn text(page: &str) -> String {
         }
     }
     // What is linked or printed as code is a part of its sentence.
+    static WORD: LazyLock<Regex> = LazyLock::new(|| Regex::new(r#"<span class="word">([^<]*)</span>"#).unwrap());
+    rest = WORD.replace_all(&rest, "$1").into_owned();
     for tag in ["</a>", "<code>", "</code>"] {
         rest = rest.replace(tag, "");
     }
@@ -70,7 +72,10 @@ pub fn passages_with(page: &str, word: &str) -> String {
     static INVISIBLE: LazyLock<Regex> =
         LazyLock::new(|| Regex::new(r"(?s)<script.*?</script>|<style.*?</style>").unwrap());
     static BLOCK: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(r"</?(p|li|tr|h[1-6]|title|text|div|summary|dt|caption|section|svg)( [^>]*)?>").unwrap()
+        Regex::new(
+            r#"</?(p|li|tr|h[1-6]|title|text|div|summary|dt|caption|section|svg)( [^>]*)?>|<span class="fact[^>]*>"#,
+        )
+        .unwrap()
     });
 
     let mut found: Vec<String> = Vec::new();
@@ -226,6 +231,22 @@ fn a_filter_draws_the_parents_that_it_names() {
             .map(|word| passages_with(&page, word).lines().next().unwrap().to_owned())
             .join("\n")
     );
+}
+
+#[test]
+fn a_fault_is_told_once_and_no_section_is_empty() {
+    let (_dir, path) = log_of("etl");
+    let page = page(0, &path, &["--rules", "1.0.4"]);
+    let text = text(page.split_once("<body>").unwrap().1);
+    assert_eq!(text.matches("nomad system reconcile summaries").count(), 1, "{text}");
+    assert!(!text.contains('`'), "{text}");
+    assert!(page.find("<nav>").unwrap() < page.find("<h1").unwrap());
+    for section in ["incidents", "impact"] {
+        assert!(
+            !page.contains(&format!("\"#{section}\"")) && !page.contains(&format!("id=\"{section}\"")),
+            "{section}"
+        );
+    }
 }
 
 #[test]

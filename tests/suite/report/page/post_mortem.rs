@@ -20,9 +20,7 @@ fn lane<'p>(page: &'p str, name: &str) -> &'p str {
 fn incidents(page: &str) -> Vec<String> {
     let articles =
         page.split("<article class=\"incident\">").skip(1).map(|rest| rest.split_once("</article>").unwrap().0);
-    articles
-        .map(|article| text(&article.replace("<strong>", "").replace("</strong>", "").replace("<p title=", "<p>")))
-        .collect()
+    articles.map(|article| text(&article.replace("<strong title=", "<p>"))).collect()
 }
 
 #[test]
@@ -33,14 +31,20 @@ fn every_problem_of_the_doctor_stands_beside_its_cause() {
         let incidents = incidents(&page);
         let doctor = run_to(1, &["doctor", "--all", "--json", &path]).json();
         for problem in doctor["problems"].as_array().unwrap() {
+            // A wrong count is explained beside its chart.
+            if problem["check"] == "wrong_count" {
+                let (_, counts) = problem["text"].as_str().unwrap().split_once(": ").unwrap();
+                assert!(page.contains(&format!("<h4>{counts}</h4>")), "{problem}");
+                continue;
+            }
             // A problem without a cause of its own stands beside that of its incident.
             let incident =
                 doctor["incidents"].as_array().unwrap().iter().find(|one| one["id"] == problem["incident"]).unwrap();
             let no_cause = match incident["problems"].as_array().unwrap().len() {
                 _ if problem["never_worked"] == true && problem["open"] == true => " never worked",
                 _ if problem["never_worked"] == true => " had not worked before",
-                1 => problem["explanation"].as_str().map_or("known", |text| text.trim_end_matches('.')),
-                // The headline of several problems says what they share.
+                1 if problem["outside_log"].is_string() => "outside the log",
+                // An unknown cause gets no line, and the headline of several problems says what they share.
                 _ => "",
             };
             let cause = [problem, incident].iter().find_map(|one| one["cause"]["text"].as_str()).unwrap_or(no_cause);
@@ -55,7 +59,7 @@ fn every_problem_of_the_doctor_stands_beside_its_cause() {
                 |incident: &String| incident.contains(problem["text"].as_str().unwrap()) && incident.contains(cause);
             assert!(incidents.iter().any(has_both), "{problem}");
         }
-        let parts = ["<h1 class=\"error\"", "id=\"overview\"", "<h2>Incidents", "<h2>Timeline", "<h2>About this page"];
+        let parts = ["<h1 class=\"error\"", "<h2>Incidents", "<h2>Timeline", "<h2>About this page"];
         assert!(parts.map(|part| page.find(part).unwrap()).is_sorted());
     }
 }

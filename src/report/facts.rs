@@ -1,0 +1,191 @@
+//! The labelled facts of an incident or a problem, which HTML and Markdown only lay out and escape.
+
+use super::length;
+use super::outline::ReportClock;
+use crate::doctor::{
+    CauseAttribution, EndingView, IncidentView, Mark, ProblemHint, ProblemRepair, ProblemView, ViewPeriod,
+};
+
+const REPAIR: &str = "Repair";
+/// An incident lists at most this many repairs.
+const MAX_REPAIRS: usize = 3;
+
+/// A line such as `Cause: ci updated web (00:41:03, entry 212)`.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct ReportFact {
+    pub label: String,
+    pub parts: Vec<FactPart>,
+    /// The fact names a default that explains nothing, so a short report leaves it out.
+    pub is_routine: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum FactPart {
+    /// The text is not escaped, and has the spaces that separate it from its neighbours.
+    Text(String),
+    Command(String),
+    Moment(Mark),
+}
+
+impl ReportFact {
+    pub fn new(label: impl Into<String>, text: impl Into<String>) -> Self {
+        ReportFact { label: label.into(), parts: Vec::new(), is_routine: false }.text(text)
+    }
+
+    fn text(mut self, text: impl Into<String>) -> Self {
+        let text = text.into();
+        if !text.is_empty() {
+            self.parts.push(FactPart::Text(text));
+        }
+        self
+    }
+
+    fn command(mut self, command: &str) -> Self {
+        self.parts.push(FactPart::Command(command.to_owned()));
+        self
+    }
+
+    fn moment(mut self, mark: Mark) -> Self {
+        self.parts.push(FactPart::Moment(mark));
+        self
+    }
+
+    /// Appends a text that has its commands in backticks. Any other backtick is part of a name, and stays.
+    fn text_with_commands(mut self, mut text: &str) -> Self {
+        while let Some(start) = ["`nomad ", "`raftscope "].iter().filter_map(|program| text.find(program)).min()
+            && let Some((command, rest)) = text.split_at(start + 1).1.split_once('`')
+        {
+            self = self.text(text.split_at(start).0).command(command);
+            text = rest;
+        }
+        self.text(text)
+    }
+
+    pub fn is_repair(&self) -> bool {
+        self.label == REPAIR
+    }
+
+    pub fn next(command: &str) -> Self {
+        ReportFact::new("Next", "").command(command)
+    }
+
+    pub fn of_reason(reason: &str) -> Self {
+        ReportFact::new("Reason", reason)
+    }
+
+    /// Words an ending without the moment of its act.
+    pub fn of_ending_briefly(ending: EndingView<'_>) -> Self {
+        ReportFact::new("End", ending.short_sentence())
+    }
+
+    pub fn of_repair(repair: &ProblemRepair) -> Self {
+        let note = repair.note.as_ref().map(|note| format!(" ({})", note.trim_end_matches('.')));
+        ReportFact::new(REPAIR, "").command(&repair.command).text(note.unwrap_or_default())
+    }
+
+    pub fn of_hint(hint: &ProblemHint) -> Self {
+        if let Some(command) = &hint.command {
+            return ReportFact::new("Hint", &hint.before).command(command).text(&hint.after);
+        }
+        // A ledger has only the text of the remedy for a wrong count, and an older ledger only that of any hint.
+        let fact = match hint.before.strip_prefix("To repair: ") {
+            Some(remedy) => ReportFact::new(REPAIR, "").text_with_commands(remedy),
+            None => ReportFact::new("Hint", "").text_with_commands(&hint.before),
+        };
+        fact.text(&hint.after)
+    }
+
+    /// Words an attribution without the moment of its act.
+    pub fn of_attribution_briefly(attribution: &CauseAttribution<'_>, clock: ReportClock) -> Self {
+        let words = attribution.words(clock.today.time);
+        ReportFact { is_routine: attribution.is_routine(), ..ReportFact::new(words.label, words.clause) }
+    }
+
+    pub fn of_attribution(attribution: &CauseAttribution<'_>, clock: ReportClock) -> Self {
+        let fact = ReportFact::of_attribution_briefly(attribution, clock);
+        match attribution.words(clock.today.time).at {
+            Some(at) => fact.text(" (").moment(at).text(")"),
+            None => fact,
+        }
+    }
+
+    fn of_period(period: ViewPeriod) -> Self {
+        let from = || ReportFact::new("When", "from ").moment(period.since);
+        let fact = match (period.ended_between(), period.until) {
+            (Some([earliest, latest]), _) => {
+                from().text(" to between ").moment(earliest).text(", and ").moment(latest).text(period.doubt())
+            }
+            (None, Some(until)) => from().text(" to ").moment(until),
+            (None, None) => ReportFact::new("Since", "").moment(period.since),
+        };
+        fact.text(length::of_period(period).map(|length| format!(" ({length})")).unwrap_or_default())
+    }
+}
+
+/// Returns the facts about how an incident began and ended. They do not include any advice.
+pub(super) fn of_incident(view: &IncidentView<'_>, clock: ReportClock) -> Vec<ReportFact> {
+    let mut period = ReportFact::of_period(view.period);
+    if let Some(start) = view.earlier_start {
+        period = period.text("; the incident began at ").moment(start);
+    }
+    let mut facts = vec![period.text(view.later_end_words(|end| clock.at(end)))];
+    let mut attributions = view.attributions.clone();
+    attributions.retain(|attribution| !repeats_headline(attribution, view));
+    facts.extend(explanation(view.reason.as_deref(), &attributions, view.ending, clock));
+    facts.extend(view.part_of.as_ref().map(|whole| ReportFact::new("Part of", whole)));
+    facts
+}
+
+/// Returns true if the headline and the start of the incident say all that the line of this proven cause would.
+fn repeats_headline(attribution: &CauseAttribution<'_>, view: &IncidentView<'_>) -> bool {
+    let Some(cause) = attribution.act() else { return false };
+    cause.is_proven()
+        && view.cause_in_headline.is_some()
+        && cause.shown_at() == view.period.since
+        && view.headline.subject.starts_with(&cause.text)
+}
+
+/// Returns the facts about how one problem of an incident began and ended. They do not include any advice.
+pub(super) fn of_member(view: &ProblemView<'_>, clock: ReportClock) -> Vec<ReportFact> {
+    let mut facts = vec![ReportFact::of_period(view.period)];
+    facts.extend(explanation(view.reason.as_deref(), &view.attributions, view.ending, clock));
+    facts
+}
+
+fn explanation(
+    reason: Option<&str>,
+    attributions: &[CauseAttribution<'_>],
+    ending: Option<EndingView<'_>>,
+    clock: ReportClock,
+) -> Vec<ReportFact> {
+    let mut facts: Vec<_> = reason.map(ReportFact::of_reason).into_iter().collect();
+    let listed = attributions.iter().filter(|attribution| !is_omitted(attribution));
+    facts.extend(listed.map(|attribution| ReportFact::of_attribution(attribution, clock)));
+    facts.extend(ending.map(|ending| ReportFact::new("End", ending.sentence(clock.today.time))));
+    facts
+}
+
+/// An unknown cause gets no line, because the reason can explain a problem to which no act is linked. The exception is
+/// one stage of a problem, which would otherwise seem to have the cause of another.
+pub(super) fn is_omitted(attribution: &CauseAttribution<'_>) -> bool {
+    attribution.is_unknown() && !attribution.is_of_stage()
+}
+
+/// Returns the first few repairs of an incident, beginning with that of the problem in its headline.
+pub(super) fn repairs(view: &IncidentView<'_>) -> Vec<ReportFact> {
+    let leading = view.lead.and_then(|lead| lead.repair.as_ref());
+    let mut repairs = view.repairs.clone();
+    repairs.sort_by_key(|repair| leading.is_none_or(|leading| leading.command != repair.command));
+    repairs.into_iter().take(MAX_REPAIRS).map(ReportFact::of_repair).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stored_remedy_is_a_repair_with_a_command_and_a_name_keeps_its_backticks() {
+        let fact = ReportFact::of_hint(&ProblemHint::plain("To repair: stop a`b`, then run `nomad system gc`."));
+        assert_eq!(fact, ReportFact::new(REPAIR, "stop a`b`, then run ").command("nomad system gc").text("."));
+    }
+}
