@@ -7,8 +7,6 @@ use crate::doctor::{
 };
 
 const REPAIR: &str = "Repair";
-/// An incident lists at most this many repairs.
-const MAX_REPAIRS: usize = 3;
 
 /// A line such as `Cause: ci updated web (00:41:03, entry 212)`.
 #[derive(Clone, Debug, PartialEq)]
@@ -167,16 +165,16 @@ fn explanation(
 
 /// An unknown cause gets no line, because the reason can explain a problem to which no act is linked. The exception is
 /// one stage of a problem, which would otherwise seem to have the cause of another.
-pub(super) fn is_omitted(attribution: &CauseAttribution<'_>) -> bool {
+fn is_omitted(attribution: &CauseAttribution<'_>) -> bool {
     attribution.is_unknown() && !attribution.is_of_stage()
 }
 
-/// Returns the first few repairs of an incident, beginning with that of the problem in its headline.
-pub(super) fn repairs(view: &IncidentView<'_>) -> Vec<ReportFact> {
+/// Returns the first `most` repairs of an incident, beginning with that of the problem in its headline.
+pub(super) fn repairs(view: &IncidentView<'_>, most: usize) -> Vec<ReportFact> {
     let leading = view.lead.and_then(|lead| lead.repair.as_ref());
     let mut repairs = view.repairs.clone();
     repairs.sort_by_key(|repair| leading.is_none_or(|leading| leading.command != repair.command));
-    repairs.into_iter().take(MAX_REPAIRS).map(ReportFact::of_repair).collect()
+    repairs.into_iter().take(most).map(ReportFact::of_repair).collect()
 }
 
 #[cfg(test)]

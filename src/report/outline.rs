@@ -200,6 +200,11 @@ fn is_serious(incident: &Incident<'_>) -> bool {
     })
 }
 
+/// Returns true if no problem of the incident has a cause or a suspect, inside the log or outside it.
+pub(super) fn lacks_cause(incident: &Incident<'_>) -> bool {
+    incident.problems.iter().all(|problem| problem.cause.is_none() && problem.outside_log.is_none())
+}
+
 /// Returns a sort key that puts open problems first, then outages, then errors. Ties go to the problem with the larger
 /// share and number of missing allocations.
 pub(super) fn worst_first(problem: &Problem) -> impl Ord + use<> {

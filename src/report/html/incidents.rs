@@ -1,7 +1,7 @@
 //! Lists the incidents on one time axis. An *incident* is a group of problems that belong together.
 //!
 //! Each row has a headline, a bar and a preview, and unfolds into the incident's facts, which replace the preview. Its
-//! repairs are always visible.
+//! first repair is always visible.
 
 use maud::{Markup, html};
 
@@ -15,7 +15,7 @@ use crate::cluster::words::{counted, first_of};
 use crate::doctor::{IncidentView, Problem, ProblemView, ViewHeadline};
 use crate::report::facts::{self, ReportFact};
 use crate::report::fit::Allowance;
-use crate::report::outline::{NumberedIncident, worst_first};
+use crate::report::outline::{NumberedIncident, lacks_cause, worst_first};
 use crate::report::stops::ReportStop;
 
 /// The incidents after this many are folded.
@@ -97,7 +97,7 @@ fn rest_title(rest: &[&NumberedIncident<'_>]) -> String {
 }
 
 fn unknown_causes<'r, 'p: 'r>(incidents: impl Iterator<Item = &'r NumberedIncident<'p>>) -> Markup {
-    let unknown = incidents.filter(|incident| incident.view.attributions.first().is_some_and(facts::is_omitted));
+    let unknown = incidents.filter(|incident| lacks_cause(&incident.incident));
     let numbers: Vec<_> = unknown.map(|incident| incident.number.to_string()).collect();
     let noun = if numbers.len() == 1 { "incident" } else { "incidents" };
     html! {
@@ -151,7 +151,7 @@ impl IncidentList<'_> {
                 let summary = html! {
                     span { (title) @if !self.is_unfolded { " " (when(&incident.when(clock))) } }
                     (bar)
-                    @if !self.is_unfolded { span.preview { (self.context.moments.facts(&incident.explanation(clock))) } }
+                    @if !self.is_unfolded { span.preview.minor[incident.is_minor] { (self.context.moments.facts(&incident.explanation(clock))) } }
                 };
                 self.unfolding_row(&incident.view, Some(incident.number), &summary)
             }
@@ -170,7 +170,7 @@ impl IncidentList<'_> {
 
     fn unfolding_row(&mut self, view: &IncidentView<'_>, number: Option<usize>, summary: &Markup) -> Markup {
         let PageContext { outline, moments, .. } = *self.context;
-        let mut repairs = facts::repairs(view);
+        let mut repairs = facts::repairs(view, 1);
         let mut advice = view.lead.map(hints).unwrap_or_default();
         // A hint can say what a repair needs or risks, so it is not folded while the repair is visible.
         if !repairs.is_empty() || advice.iter().any(ReportFact::is_repair) {
@@ -188,6 +188,10 @@ impl IncidentList<'_> {
                     }
                 }
                 (moments.facts(&repairs))
+                @if view.repairs.len() > 1 {
+                    @let others = counted(view.repairs.len() - 1, "more repair");
+                    (moments.facts(&[ReportFact::new("Also", format!("the problems of this incident have {others}"))]))
+                }
             }
         }
     }

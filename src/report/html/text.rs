@@ -96,7 +96,7 @@ pub struct Moments<'m> {
 
 impl Moments<'_> {
     pub fn facts(&self, facts: &[ReportFact]) -> Markup {
-        html! { @for fact in facts { (labelled(&fact.label, fact.is_repair(), &self.value(fact))) } }
+        html! { @for fact in facts { (labelled(&fact.label, fact.is_repair(), &self.value(fact))) " " } }
     }
 
     fn value(&self, fact: &ReportFact) -> Markup {

@@ -14,6 +14,7 @@ const INCIDENTS: usize = 40;
 /// An incident describes this many problems besides the one in its headline. With more, it lists up to `NAMES` names.
 const PROBLEMS: usize = 5;
 const NAMES: usize = 30;
+const REPAIRS: usize = 3;
 /// Only this many hints are listed, because those for the jobs of one incident are much alike.
 const HINTS: usize = 2;
 
@@ -132,7 +133,7 @@ fn affected(incident: &Incident<'_>, most: usize) -> String {
 }
 
 fn repairs(view: &IncidentView<'_>, clock: ReportClock) -> Vec<String> {
-    let mut lines: Vec<_> = facts::repairs(view).iter().map(|repair| fact(repair, clock)).collect();
+    let mut lines: Vec<_> = facts::repairs(view, REPAIRS).iter().map(|repair| fact(repair, clock)).collect();
     let more = view.repairs.len() - lines.len();
     if more > 0
         && let Some(last) = lines.last_mut()

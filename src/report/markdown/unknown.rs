@@ -5,7 +5,7 @@ use super::text::plain;
 use crate::cluster::words::capitalized;
 use crate::cluster::words::first_of;
 use crate::doctor::Incident;
-use crate::report::outline::NumberedIncident;
+use crate::report::outline::{NumberedIncident, lacks_cause};
 use crate::report::postmortem::{PostMortem, ReportSubject};
 
 const MAX_DOUBTS: usize = 20;
@@ -48,10 +48,6 @@ fn incidents_that(test: fn(&Incident<'_>) -> bool, incidents: &[NumberedIncident
     let numbers: Vec<_> = matching.map(|numbered| numbered.number.to_string()).collect();
     let noun = if numbers.len() == 1 { "incident" } else { "incidents" };
     (!numbers.is_empty()).then(|| format!("{noun} {}", first_of(&numbers, 20)))
-}
-
-fn lacks_cause(incident: &Incident<'_>) -> bool {
-    incident.problems.iter().all(|problem| problem.cause.is_none() && problem.outside_log.is_none())
 }
 
 fn lacks_common_cause(incident: &Incident<'_>) -> bool {
