@@ -1,12 +1,18 @@
 //! The labelled facts of an incident or a problem, which HTML and Markdown only lay out and escape.
 
+use std::collections::BTreeSet;
+
 use super::length;
 use super::outline::ReportClock;
+use crate::audit::words::facts::FaultFact;
+use crate::audit::words::prose::{Prose, ProsePart};
 use crate::doctor::{
     CauseAttribution, EndingView, IncidentView, Mark, ProblemHint, ProblemRepair, ProblemView, ViewPeriod,
 };
+use crate::types::Index;
 
 const REPAIR: &str = "Repair";
+const COMMAND_STARTS: [&str; 3] = ["`nomad ", "`raftscope ", "`--"];
 
 /// A line such as `Cause: ci updated web (00:41:03, entry 212)`.
 #[derive(Clone, Debug, PartialEq)]
@@ -23,6 +29,8 @@ pub(super) enum FactPart {
     Text(String),
     Command(String),
     Moment(Mark),
+    /// The number of an entry, without the word before it.
+    Entry(Index),
 }
 
 impl ReportFact {
@@ -50,13 +58,34 @@ impl ReportFact {
 
     /// Appends a text that has its commands in backticks. Any other backtick is part of a name, and stays.
     fn text_with_commands(mut self, mut text: &str) -> Self {
-        while let Some(start) = ["`nomad ", "`raftscope "].iter().filter_map(|program| text.find(program)).min()
+        while let Some(start) = COMMAND_STARTS.iter().filter_map(|start| text.find(start)).min()
             && let Some((command, rest)) = text.split_at(start + 1).1.split_once('`')
         {
             self = self.text(text.split_at(start).0).command(command);
             text = rest;
         }
         self.text(text)
+    }
+
+    /// Marks the commands in a text of the audit, and the numbers of these `entries`.
+    pub fn with_entries(label: &str, text: &str, entries: &BTreeSet<Index>) -> Self {
+        let mut fact = ReportFact::new(label, "");
+        for part in Prose::mentioning(text, entries).parts() {
+            match part {
+                ProsePart::Text(text) => fact = fact.text_with_commands(text),
+                ProsePart::Entry(index) => fact.parts.push(FactPart::Entry(*index)),
+            }
+        }
+        fact
+    }
+
+    pub fn of_fault(fact: &FaultFact, entries: &BTreeSet<Index>) -> Self {
+        let words = ReportFact::with_entries(fact.label, &fact.text, entries);
+        match fact.command {
+            Some(command) if fact.text.is_empty() => words.command(command),
+            Some(command) => words.text(" ").command(command),
+            None => words,
+        }
     }
 
     pub fn is_repair(&self) -> bool {

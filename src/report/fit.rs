@@ -6,6 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use super::faults::MAX_FAULTS;
 use super::track::CountChange;
 use super::{Chart, LogView, ReportPage};
 use crate::audit::finding::Finding;
@@ -23,7 +24,7 @@ pub fn fitted(full: &ReportPage, divisor: usize) -> ReportPage {
     let log = &full.log;
     let mut left_out = Vec::new();
     let missing = "more faults; `raftscope audit --all` lists them.";
-    let faults = truncated(&full.report.faults, room(250), missing, &mut left_out);
+    let faults = truncated(&full.report.faults, room(MAX_FAULTS), missing, &mut left_out);
     let missing = "more findings; `raftscope audit --all` lists them.";
     let findings = truncated(&full.report.findings, room(250), missing, &mut left_out);
     let missing = "more jobs with faults; `--filter parent=NAME` shows one.";

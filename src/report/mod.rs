@@ -20,6 +20,7 @@ pub mod assembly;
 mod axis;
 mod basis;
 mod facts;
+mod faults;
 pub mod fit;
 pub mod html;
 mod impact;

@@ -11,10 +11,10 @@ use jiff::Timestamp;
 
 use super::acts::PersonActs;
 use super::basis::{ReportBasis, checks_in_words};
+use super::faults::DescribedFault;
 use super::review::PeriodReview;
 use super::stops::{ReportStop, StopEnd};
 use super::unexamined::{ExaminedPeriod, UnexaminedTime};
-use crate::audit::fault::negative::NegativeChildren;
 use crate::audit::report::{AuditReport, NothingChecked};
 use crate::cluster::acts::object::ObjectKind;
 use crate::cluster::acts::{Act, Subject, Target, TargetKind};
@@ -34,8 +34,8 @@ pub struct PostMortem {
     pub(super) subject: ReportSubject,
     /// False if the report is about a node or the like, which has no counts.
     expects_counts: bool,
-    /// The children behind the negative counts. The page needs them to word a fault as `audit` does.
-    pub(super) negatives: NegativeChildren,
+    /// The faults are in the order of the audit's report. A ledger has its wrong counts only among the problems.
+    pub(super) faults: Vec<DescribedFault>,
     /// The acts are in order of index.
     pub(super) acts: Vec<PersonAct>,
     /// Maps the entry of a cause to the first entry of its operation, if it is part of one.
@@ -198,7 +198,7 @@ impl PostMortem {
             limit: usize::MAX,
             subject: ReportSubject::Cluster,
             expects_counts: true,
-            negatives: NegativeChildren::default(),
+            faults: Vec::new(),
             acts,
             operations_of_causes,
             start,

@@ -19,7 +19,7 @@ use super::html::{self, LedgerEvidence};
 use super::markdown::{self, ReportSource};
 use super::postmortem::{PostMortem, start_at};
 use super::review::PeriodReview;
-use super::{LogView, ReportPage};
+use super::{LogView, ReportPage, faults};
 use crate::doctor::{DoctorReport, LiveChecks, Mark};
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
@@ -137,14 +137,14 @@ impl ReportRequest<'_> {
         request.options.prove = self.html.is_some_and(|options| options.prove);
         let source = DiagnosisSource::Log { replay, request, companion: Some(&mut act_reader) };
         let mut diagnosis = diagnose(source, &self.question(), notes)?;
-        let mut audit = diagnosis.audit.take().ok_or_else(|| Error::Internal("the log was not audited".into()))?;
+        let audit = diagnosis.audit.take().ok_or_else(|| Error::Internal("the log was not audited".into()))?;
         let period = AskedPeriod {
             first: evidence.log.bounds().map(|(first, _)| replay.since().unwrap_or_default().max(first)),
             last: replay.range.1.min(replay.last()),
             time_of: &|index| Ok(EntryTime::at(&*evidence.log, index)?.map(|at| at.time)),
         };
         let mut mortem = self.post_mortem(diagnosis, act_reader.finish(replay), &period)?;
-        mortem.negatives = std::mem::take(&mut audit.children);
+        mortem.faults = faults::describe(&audit);
         Ok((mortem, EvidenceDetails::Replay { replay, audit: Box::new(audit) }))
     }
 

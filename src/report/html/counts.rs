@@ -6,24 +6,20 @@ use std::collections::BTreeMap;
 
 use maud::{Markup, html};
 
+use super::fault::{FaultCard, ending};
 use super::section::PageSection;
-use super::text::{EntrySet, LISTED, folding, sentence, signed, visible};
+use super::text::{EntrySet, LISTED, Moments, folding, sentence, signed, visible};
 use super::{chart, data};
-use crate::audit::fault::negative::NegativeChildren;
 use crate::audit::fault::{Fault, WrongCount};
 use crate::audit::finding::Finding;
-use crate::audit::words::prose::Prose;
-use crate::audit::words::{self, FaultWords, job_name};
+use crate::audit::words::{self, job_name};
 use crate::cluster::words::counted;
 use crate::doctor::Problem;
+use crate::report::faults::DescribedFault;
 use crate::report::outline::{ReportOutline, numbers};
-use crate::report::postmortem::LaneKey;
 use crate::report::track::CountChange;
 use crate::report::{Chart, LogView, ReportPage};
-use crate::types::{Index, IndexSpan};
-
-/// A fault with its explanation.
-type WordedFault<'f> = (&'f Fault, FaultWords);
+use crate::types::{Index, IndexSpan, JobKey};
 
 /// One job's row in the table of wrong counts.
 struct FaultRow<'f> {
@@ -45,11 +41,11 @@ pub struct ChartedIncidents {
 }
 
 impl ChartedIncidents {
-    pub fn of(page: &ReportPage, outline: &ReportOutline<'_>) -> Self {
+    pub fn of(page: &ReportPage, faults: &[DescribedFault], outline: &ReportOutline<'_>) -> Self {
         let mut charts = BTreeMap::new();
         for numbered in &outline.incidents {
             let problems = numbered.incident.problems.iter();
-            if let Some(numbers) = problems.map(|problem| chart_of_problem(page, problem)).collect() {
+            if let Some(numbers) = problems.map(|problem| chart_of_problem(page, faults, problem)).collect() {
                 charts.insert(numbered.number, numbers);
             }
         }
@@ -66,31 +62,32 @@ impl ChartedIncidents {
     }
 }
 
-fn chart_of_problem(page: &ReportPage, problem: &Problem) -> Option<usize> {
-    if problem.check != Problem::WRONG_COUNT {
-        return None;
-    }
-    let job = LaneKey::of(problem);
-    let mut faults = page.report.faults.iter();
-    let fault = faults.find(|fault| fault.since.at.index == problem.since.index && LaneKey::Job(fault.key()) == job)?;
-    chart_of_fault(&page.log, fault)
+fn chart_of_problem(page: &ReportPage, faults: &[DescribedFault], problem: &Problem) -> Option<usize> {
+    let fault = faults.iter().take(page.report.faults.len()).find(|fault| fault.is_same_as(problem))?;
+    chart_of_job(&page.log, &fault.job)
 }
 
-/// Returns the number of the chart beside which the fault is explained.
-fn chart_of_fault(log: &LogView, fault: &Fault) -> Option<usize> {
-    Some(log.found.iter().position(|chart| chart.parent.as_ref() == Some(&fault.key()))? + 1)
+/// Returns the number of the chart beside which the job's faults are explained.
+fn chart_of_job(log: &LogView, job: &JobKey) -> Option<usize> {
+    Some(log.found.iter().position(|chart| chart.parent.as_ref() == Some(job))? + 1)
 }
 
 /// Returns the section about the faults. It begins with the `totals` unless the header of the page has said as much.
 pub fn section(
     page: &ReportPage,
     totals: Option<&str>,
-    negatives: &NegativeChildren,
+    described: &[DescribedFault],
     charted: &ChartedIncidents,
-    explained: &EntrySet,
+    moments: &Moments<'_>,
 ) -> Option<PageSection> {
     let log = &page.log;
-    let faults = words::of_all_with(&page.report.faults, negatives);
+    let faults = &page.report.faults;
+    // The table directly above the card of the only fault says when its count was wrong.
+    let known_facts = usize::from(faults.len() == 1);
+    let mut cards = Vec::new();
+    for (fault, DescribedFault { entries, facts, .. }) in faults.iter().zip(described) {
+        cards.push(FaultCard { fault, entries, facts: facts.get(known_facts..).unwrap_or_default() });
+    }
     if faults.is_empty() && log.found.is_empty() && totals.is_none() {
         return None;
     }
@@ -98,10 +95,12 @@ pub fn section(
         @if let Some(totals) = totals {
             p { "The counts in Nomad's job summaries were compared with the jobs and allocations that exist. " (totals) }
         }
-        (tables(&faults, log, explained))
+        (tables(faults, log, moments.explained))
         @for (chart, number) in log.found.iter().zip(1..) {
-            @let faults = faults.iter().filter(|(fault, _)| chart.parent.as_ref() == Some(&fault.key())).collect::<Vec<_>>();
-            (parent(log, number, chart, &faults, &charted.incidents_of(number), explained))
+            @let cards: Vec<_> = cards.iter().filter(|card| chart.parent.as_ref() == Some(&card.fault.key())).collect();
+            @let body = html! { @for card in &cards { (card.render(cards.len() == 1, moments)) } };
+            @let faults: Vec<_> = cards.iter().map(|card| card.fault).collect();
+            (parent(log, number, chart, &faults, &body, &charted.incidents_of(number)))
         }
     };
     let title = if faults.is_empty() { "Nomad's counts" } else { "Wrong counts" };
@@ -115,7 +114,7 @@ pub fn other_findings(page: &ReportPage, explained: &EntrySet) -> Option<PageSec
 }
 
 /// Returns the section with the charts of the parent jobs without a listed fault.
-pub fn other_parents(page: &ReportPage, explained: &EntrySet) -> Option<PageSection> {
+pub fn other_parents(page: &ReportPage) -> Option<PageSection> {
     let report = &page.report;
     let log = &page.log;
     if log.others.is_empty() {
@@ -125,16 +124,16 @@ pub fn other_parents(page: &ReportPage, explained: &EntrySet) -> Option<PageSect
     let are_all_right = report.complete && !log.others.iter().any(is_wrong) && report.lists_all_faults();
     let verdict = if are_all_right { "always counted right" } else { "without a listed fault" };
     let body = html! {
-        @for (chart, number) in log.others.iter().zip(log.found.len() + 1..) { (parent(log, number, chart, &[], &[], explained)) }
+        @for (chart, number) in log.others.iter().zip(log.found.len() + 1..) { (parent(log, number, chart, &[], &html! {}, &[])) }
     };
     let preview = format!("{}, {verdict}", counted(log.others.len(), "job"));
     Some(PageSection::new("parents", "Parent jobs", body).folded(preview))
 }
 
 /// Renders one row for each job that is or was counted wrong. If there are many, those that have healed are folded.
-fn tables(faults: &[WordedFault<'_>], log: &LogView, explained: &EntrySet) -> Markup {
+fn tables(faults: &[Fault], log: &LogView, explained: &EntrySet) -> Markup {
     let mut rows: Vec<FaultRow<'_>> = Vec::new();
-    for (fault, _) in faults {
+    for fault in faults {
         match rows.iter_mut().find(|row| row.first_fault.key() == fault.key()) {
             Some(row) => row.more += 1,
             None => rows.push(FaultRow { first_fault: fault, more: 0 }),
@@ -157,7 +156,7 @@ fn table(rows: &[FaultRow<'_>], log: &LogView, explained: &EntrySet) -> Markup {
             tbody { @for FaultRow { first_fault: fault, more } in rows { tr {
                 @let name = job_name(&fault.key());
                 th scope="row" {
-                    @match chart_of_fault(log, fault) {
+                    @match chart_of_job(log, &fault.key()) {
                         Some(number) => a href={ "#job-" (number) } { (visible(&name)) },
                         None => (visible(&name)),
                     }
@@ -180,10 +179,6 @@ fn table(rows: &[FaultRow<'_>], log: &LogView, explained: &EntrySet) -> Markup {
             } } }
         }
     }
-}
-
-fn ending(fault: &Fault) -> Markup {
-    html! { @if fault.unknown_from().is_some() { span.quiet { (fault.ending()) } } @else { span.good { "✓ " (fault.ending()) } } }
 }
 
 struct ShownCount {
@@ -223,16 +218,15 @@ fn parent(
     log: &LogView,
     number: usize,
     chart: &Chart,
-    faults: &[&WordedFault<'_>],
+    faults: &[&Fault],
+    cards: &Markup,
     incidents: &[usize],
-    explained: &EntrySet,
 ) -> Markup {
-    let is_wrong_now = faults.iter().any(|(fault, _)| fault.wrong_now);
+    let is_wrong_now = faults.iter().any(|fault| fault.wrong_now);
     // On a page with many jobs, only the first one is unfolded. The table above them has a row for each.
     let is_open = !faults.is_empty() && (log.found.len() <= FEW_JOBS || (is_wrong_now && number == 1));
     let has_picture = !chart.changes.is_empty() && chart::constant_counts(chart, log.range.0).is_none();
-    let close_range = faults.first().and_then(|(fault, _)| close_up(log, chart, fault));
-    let cards = html! { @for (fault, words) in faults { (card(fault, words, faults.len() == 1, explained)) } };
+    let close_range = faults.first().and_then(|fault| close_up(log, chart, fault));
     html! {
         details.job open[is_open] {
             summary {
@@ -292,25 +286,6 @@ fn close_up(log: &LogView, chart: &Chart, fault: &Fault) -> IndexSpan {
     let changes = chart.changes.iter().filter(|change| (start..=end).contains(&change.index)).count();
     let is_closer = 2 * end.0.saturating_sub(start.0) < last.0.saturating_sub(first.0);
     (is_closer && changes > 1).then_some((start, end))
-}
-
-/// Renders one fault. A fault that has healed is folded, unless it is the job's only one.
-fn card(fault: &Fault, words: &FaultWords, is_only: bool, explained: &EntrySet) -> Markup {
-    let title = &words::wrong_counts(fault);
-    let entries = fault.entries();
-    let text = html! {
-        p.quiet { (sentence(&words::since(fault), explained)) }
-        @for text in words.explanation.iter().chain(&words.remedy) {
-            p { (sentence(&Prose::mentioning(text, &entries), explained)) }
-        }
-    };
-    html! {
-        @if fault.wrong_now {
-            article.card.error[!fault.is_harmless()] { h4 { (visible(title)) } (text) }
-        } @else {
-            details.card open[is_only] { summary { (ending(fault)) " " (visible(title)) } (text) }
-        }
-    }
 }
 
 /// Renders the findings that are not about counts, grouped under their headings.

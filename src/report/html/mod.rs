@@ -8,12 +8,11 @@ use base64::engine::general_purpose::STANDARD;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use sha2::{Digest, Sha256};
 
-use crate::audit::fault::negative::NegativeChildren;
-use crate::report::ReportPage;
 use crate::report::fit::{fitted, limited};
 use crate::report::outline::ReportOutline;
 use crate::report::postmortem::{PostMortem, ReportSubject};
 use crate::report::sections::ReportSection;
+use crate::report::{ReportPage, faults};
 use counts::ChartedIncidents;
 use section::PageSection;
 
@@ -23,6 +22,7 @@ mod chart;
 mod cluster;
 mod counts;
 mod data;
+mod fault;
 mod grid;
 mod header;
 mod impact;
@@ -63,12 +63,13 @@ struct PageContext<'c> {
 /// Renders a page that has only the audit.
 pub fn page(page: &ReportPage) -> String {
     let explained = explained(page);
-    let charted = ChartedIncidents::default();
+    let moments = text::Moments { explained: &explained, today: None };
+    let faults = faults::describe_without_entries(&page.report);
     let mut sections = Vec::new();
-    sections.extend(counts::section(page, None, &NegativeChildren::default(), &charted, &explained));
+    sections.extend(counts::section(page, None, &faults, &ChartedIncidents::default(), &moments));
     sections.extend(counts::other_findings(page, &explained));
     sections.extend(cluster::section(&page.log));
-    document(page, TITLE, &header::of_audit(page), sections, &explained)
+    document(page, TITLE, &header::of_audit(page), sections)
 }
 
 /// Renders the problems and their timeline together with the audit. Each size budget is divided by `divisor`.
@@ -79,12 +80,12 @@ pub fn post_mortem(full: &ReportPage, mortem: &PostMortem, divisor: usize) -> St
     let page = &limited(page, mortem.limit);
     let explained = explained(page);
     let moments = text::Moments { explained: &explained, today: mortem.doctor.at.time };
-    let charted = ChartedIncidents::of(page, &outline);
+    let charted = ChartedIncidents::of(page, &mortem.faults, &outline);
     let context = PageContext { page: full, mortem, outline: &outline, moments: &moments, charted: &charted, divisor };
     let mut sections = shared_sections(&context);
     let lacks_totals = !mortem.is_about_counts() && page.report.nothing_checked.is_none();
     let totals = lacks_totals.then_some(page.totals.as_str());
-    if let Some(counts) = counts::section(page, totals, &mortem.negatives, &charted, &explained) {
+    if let Some(counts) = counts::section(page, totals, &mortem.faults, &charted, &moments) {
         sections.insert(if mortem.is_about_counts() { 0 } else { sections.len() }, counts);
     }
     sections.extend(counts::other_findings(page, &explained));
@@ -94,7 +95,7 @@ pub fn post_mortem(full: &ReportPage, mortem: &PostMortem, divisor: usize) -> St
         // The page of a cluster without problems has little else to show.
         sections.push(if outline.lists_problems() { cluster } else { cluster.unfolded() });
     }
-    document(page, &outline.title, &header, sections, &explained)
+    document(page, &outline.title, &header, sections)
 }
 
 /// Returns the sections that the page of a log and the page of a ledger have in common.
@@ -116,14 +117,8 @@ fn explained(page: &ReportPage) -> text::EntrySet {
     page.log.entries.iter().map(|entry| entry.index).collect()
 }
 
-fn document(
-    page: &ReportPage,
-    title: &str,
-    header: &Markup,
-    mut sections: Vec<PageSection>,
-    explained: &text::EntrySet,
-) -> String {
-    sections.extend(counts::other_parents(page, explained));
+fn document(page: &ReportPage, title: &str, header: &Markup, mut sections: Vec<PageSection>) -> String {
+    sections.extend(counts::other_parents(page));
     sections.extend(appendix::entries(page));
     sections.push(appendix::about(page));
     frame(page, title, header, &sections)

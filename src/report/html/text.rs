@@ -67,11 +67,6 @@ pub fn command(text: &str) -> Markup {
     }
 }
 
-/// Renders a value after its label.
-pub fn labelled(label: &str, is_repair: bool, value: &Markup) -> Markup {
-    html! { span class=(if is_repair { "fact repair" } else { "fact" }) { b { (label) ":" } " " (value) } }
-}
-
 /// The number of an entry, as a link if the page explains the entry.
 pub fn entry_number(index: Index, explained: &EntrySet) -> Markup {
     html! { @if explained.contains(&index) { a href=(format!("#entry-{index}")) { (index) } } @else { (index) } }
@@ -96,7 +91,9 @@ pub struct Moments<'m> {
 
 impl Moments<'_> {
     pub fn facts(&self, facts: &[ReportFact]) -> Markup {
-        html! { @for fact in facts { (labelled(&fact.label, fact.is_repair(), &self.value(fact))) " " } }
+        html! {
+            @for fact in facts { span.fact.repair[fact.is_repair()] { b { (fact.label) ":" } " " (self.value(fact)) } " " }
+        }
     }
 
     fn value(&self, fact: &ReportFact) -> Markup {
@@ -106,6 +103,7 @@ impl Moments<'_> {
                     FactPart::Text(text) => (visible(text)),
                     FactPart::Command(text) => (command(text)),
                     FactPart::Moment(mark) => (self.at(*mark)),
+                    FactPart::Entry(index) => (entry_number(*index, self.explained)),
                 }
             }
         }

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use super::fault::entry_table;
 use super::text::{fact, plain};
 use crate::cluster::words::{counted, first_of};
 use crate::doctor::{Incident, IncidentView, Problem, ProblemCause, ProblemObject, ProblemSeverity, ProblemView};
 use crate::report::facts::{self, ReportFact};
+use crate::report::faults::DescribedFault;
 use crate::report::fit::Allowance;
 use crate::report::outline::{IncidentRank, NumberedIncident, ReportClock, ReportOutline};
 
@@ -19,7 +21,12 @@ const REPAIRS: usize = 3;
 const HINTS: usize = 2;
 
 /// The only incident of a report does not repeat its headline if that is the `report_title`.
-pub(super) fn section(outline: &ReportOutline<'_>, report_title: &str, divisor: usize) -> String {
+pub(super) fn section(
+    outline: &ReportOutline<'_>,
+    faults: &[DescribedFault],
+    report_title: &str,
+    divisor: usize,
+) -> String {
     let clock = outline.clock;
     if !outline.lists_problems() {
         return String::new();
@@ -34,7 +41,7 @@ pub(super) fn section(outline: &ReportOutline<'_>, report_title: &str, divisor: 
             Some(IncidentRank::NeverWorked) => "Open errors of jobs that have never worked",
             Some(IncidentRank::Rest) => "Warnings, and jobs that had not worked before",
             _ => {
-                text.extend(same_rank.iter().map(|numbered| details(numbered, known_headline, clock)));
+                text.extend(same_rank.iter().map(|numbered| details(numbered, faults, known_headline, clock)));
                 continue;
             }
         };
@@ -72,13 +79,36 @@ fn title(NumberedIncident { number, incident, view, .. }: &NumberedIncident<'_>)
 }
 
 /// Returns the subsection of one incident. It omits the headline if that equals `known_headline`.
-fn details(numbered: &NumberedIncident<'_>, known_headline: Option<&str>, clock: ReportClock) -> String {
+fn details(
+    numbered: &NumberedIncident<'_>,
+    faults: &[DescribedFault],
+    known_headline: Option<&str>,
+    clock: ReportClock,
+) -> String {
     let view = &numbered.view;
     let headline = view.headline.to_string();
     let mut items = Vec::new();
     if Some(&*headline) != known_headline {
         items.push(format!("**What:** {}", plain(&headline)));
     }
+    let fault = match numbered.incident.problems[..] {
+        [only] => faults.iter().find(|fault| fault.is_same_as(only)),
+        _ => None,
+    };
+    match fault {
+        Some(fault) => items.extend(fault.facts.iter().map(|line| fact(line, clock))),
+        None => items.extend(items_of_problems(numbered, clock)),
+    }
+    items.extend(view.next.map(|next| fact(&ReportFact::next(next), clock)));
+    let list: String = items.iter().map(|item| format!("- {item}\n")).collect();
+    let table = fault.map(|fault| entry_table(&fault.entries)).unwrap_or_default();
+    format!("\n### {}\n\n{list}{table}", title(numbered))
+}
+
+/// Returns the facts, the problems and the advice of an incident.
+fn items_of_problems(numbered: &NumberedIncident<'_>, clock: ReportClock) -> Vec<String> {
+    let view = &numbered.view;
+    let mut items = Vec::new();
     let account = facts::of_incident(view, clock);
     items.extend(account.iter().filter(|line| !line.is_routine).map(|line| fact(line, clock)));
     // The restarts within a crash loop would only be counted a second time.
@@ -99,8 +129,7 @@ fn details(numbered: &NumberedIncident<'_>, known_headline: Option<&str>, clock:
     {
         *last += &format!(" `raftscope doctor --all` lists {}.", counted(view.hints.len() - HINTS, "more hint"));
     }
-    items.extend(view.next.map(|next| fact(&ReportFact::next(next), clock)));
-    format!("\n### {}\n\n{}", title(numbered), items.iter().map(|item| format!("- {item}\n")).collect::<String>())
+    items
 }
 
 /// Returns a minor incident as one item of a list.

@@ -1,5 +1,6 @@
 //! The post-mortem as Markdown, short enough to paste into a ticket.
 
+mod fault;
 mod incidents;
 mod review;
 mod summary;
@@ -37,7 +38,7 @@ pub fn post_mortem(mortem: &PostMortem, source: &ReportSource) -> String {
             (ReportSection::Summary, summary::section(mortem, &outline)),
             (ReportSection::Impact, impact_section(&outline.impact, divisor)),
             (ReportSection::Review, review::section(mortem.review.as_ref(), divisor)),
-            (ReportSection::Incidents, incidents::section(&outline, title, divisor)),
+            (ReportSection::Incidents, incidents::section(&outline, &mortem.faults, title, divisor)),
             (ReportSection::Unexamined, unexamined::section(mortem, outline.clock, divisor)),
             (ReportSection::Timeline, timeline::section(mortem, &outline, divisor)),
         ];

@@ -31,6 +31,7 @@ pub fn fact(fact: &ReportFact, clock: ReportClock) -> String {
     let mut line = format!("**{}:** ", fact.label);
     for part in &fact.parts {
         line += &match part {
+            FactPart::Text(text) if text.trim().is_empty() => " ".to_owned(),
             FactPart::Text(text) => {
                 let before = if text.starts_with(' ') { " " } else { "" };
                 let after = if text.ends_with(' ') { " " } else { "" };
@@ -38,6 +39,7 @@ pub fn fact(fact: &ReportFact, clock: ReportClock) -> String {
             }
             FactPart::Command(text) => code(&visible(text), Context::Paragraph),
             FactPart::Moment(mark) => clock.at(*mark),
+            FactPart::Entry(index) => index.to_string(),
         };
     }
     line

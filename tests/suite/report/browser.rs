@@ -71,7 +71,7 @@ fn the_investigation_is_seen_without_scrolling() {
             "1609: Running −1",
             "Running is -18, should be 0",
             "with status \"running\" already set",
-            "the last one was at entry 1561",
+            "1561 3 leader election",
         ] {
             assert!(seen.contains(expected), "scripts {scripts}: {expected} is not seen:\n{seen}");
         }

@@ -119,10 +119,21 @@ fn the_page_says_what_the_audit_says_and_links_to_the_entries() {
     let page = page(0, &fixture("horizontal_hey"), &[]);
     let text = text(&page);
     let audit = run_to(1, &["audit", &fixture("horizontal_hey")]).stdout;
-    let audit = audit.trim_start_matches("✗ horizontal_hey: ").replace('`', "");
-    let audit = audit.split_whitespace().collect::<Vec<_>>().join(" ");
-    for sentence in audit.split_inclusive(". ") {
-        assert!(text.contains(sentence.trim().trim_end_matches('.')), "{sentence}\nis not on the page");
+    let facts = audit.lines().filter_map(|line| line.trim().split_once(": "));
+    let facts: Vec<_> = facts.filter(|(label, _)| ["Cause", "Bug", "Repair", "Note"].contains(label)).collect();
+    assert!(facts.len() >= 3, "{audit}");
+    for (label, value) in facts {
+        assert_eq!(
+            text.matches(&format!("{label}: {}", value.replace('`', ""))).count(),
+            1,
+            "{label}: {value}\n{text}"
+        );
+    }
+    let rows = audit.lines().filter(|line| line.contains("child registered"));
+    let rows: Vec<_> = rows.map(|row| row.replace(['>', '*'], "").replace('-', "−")).collect();
+    assert!(rows.len() >= 3, "{audit}");
+    for row in rows {
+        assert!(text.contains(&row.split_whitespace().collect::<Vec<_>>().join(" ")), "{row}\nis not on the page");
     }
     snapshot!(
         ["boltdb", "Should be", "−18", "1.0.5", "3045 ", "1561", "1609:", "entry 1609", "periodic-1610940918 was"]
