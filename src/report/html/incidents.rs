@@ -43,10 +43,9 @@ struct IncidentList<'c> {
 
 pub fn section(context: &PageContext<'_>) -> Option<PageSection> {
     let PageContext { mortem, outline, divisor, .. } = *context;
+    let is_charted = |incident: &NumberedIncident<'_>| context.charted.chart_of(incident.number).is_some();
     // A page that begins with the wrong counts has said all about their incidents.
-    let is_listed = |incident: &&NumberedIncident<'_>| {
-        !(mortem.is_about_counts() && context.charted.chart_of(incident.number).is_some())
-    };
+    let is_listed = |incident: &&NumberedIncident<'_>| !(mortem.is_about_counts() && is_charted(incident));
     let (leading, rest) = outline.incidents.split_at(outline.shown_first(INCIDENTS).len());
     let leading: Vec<_> = leading.iter().filter(is_listed).collect();
     let rest: Vec<_> = rest.iter().filter(is_listed).collect();
@@ -82,7 +81,7 @@ pub fn section(context: &PageContext<'_>) -> Option<PageSection> {
                 (not_listed(drains_left_out.len(), "more drain"))
             }))
         }
-        (unknown_causes(leading.iter().chain(folded).copied()))
+        (unknown_causes(leading.iter().chain(folded).copied().filter(|incident| !is_charted(incident))))
     };
     let title = if count < outline.incidents.len() { "Other incidents" } else { "Incidents" };
     Some(PageSection::new("incidents", title, body))

@@ -395,11 +395,8 @@ fn a_long_log_makes_no_large_page_and_what_is_thinned_is_told() {
     let says = |words: &str| text.contains(words);
     assert!(says("are simplified") && says("prints every change."), "{}", &text[..1000]);
     let at = history.planted().unwrap().index;
-    // If the count goes negative at once, the explanation refers to the entry in the line before it.
-    let last_named =
-        text.split_once("This entry registered the child").and_then(|(start, _)| start.rsplit_once("entry "));
-    let refers_to_it = last_named.is_some_and(|(_, entry)| entry.starts_with(&format!("{at} (term ")));
-    assert!(refers_to_it || says(&format!("Entry {at} registered the child")), "the page does not blame entry {at}");
+    let row = passages_with(&page, "child registered as \"running\"");
+    assert!(row.starts_with(&format!("{at} ")), "the page does not blame entry {at}: {row}");
     assert!(page.contains(&format!("id=\"entry-{at}\"")), "the page does not explain entry {at}");
 }
 
