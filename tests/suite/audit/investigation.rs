@@ -161,6 +161,6 @@ fn the_words_for_one_guilty_entry_do_not_depend_on_stored_sentences() {
     let mut results = audit.into_results(fsm.state());
     let mut fault = results.audited.faults.remove(0);
     fault.causes[0].explanation.clear();
-    let paragraph = words::of_all_with([&fault], &results.children).remove(0).1.explanation.remove(0);
+    let paragraph = words::of_all([&fault]).remove(0).1.explanation.remove(0);
     snapshot!(paragraph);
 }
