@@ -16,7 +16,7 @@ const INCIDENTS: usize = 40;
 /// An incident describes this many problems besides the one in its headline. With more, it lists up to `NAMES` names.
 const PROBLEMS: usize = 5;
 const NAMES: usize = 30;
-const REPAIRS: usize = 3;
+const REPAIRS: usize = 2;
 /// Only this many hints are listed, because those for the jobs of one incident are much alike.
 const HINTS: usize = 2;
 
