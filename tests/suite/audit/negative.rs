@@ -51,7 +51,7 @@ fn every_output_names_the_child_and_both_statuses() {
         run_to(0, &["logs", "--filter", "parent=etl", "--filter", "index=48", &log]),
     ];
     snapshot!(outputs.map(|output| output.to_string()).concat());
-    snapshot!(passages_with(&run_to(0, &["report", "-o", "-", &log]).stdout, "Entry 48"));
+    snapshot!(passages_with(&run_to(0, &["report", "-o", "-", &log]).stdout, "c0c9ab41"));
     let sql = "SELECT idx, term, substr(child, -8), status_before, status_after FROM v_negative WHERE parent = 'etl'";
     assert_eq!(rows(&Connection::open(db).unwrap(), sql), "48|2|c0c9ab41|running|dead\n");
 }
