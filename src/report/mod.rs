@@ -19,6 +19,8 @@ pub mod acts;
 pub mod assembly;
 mod axis;
 mod basis;
+mod facts;
+mod faults;
 pub mod fit;
 pub mod html;
 mod impact;

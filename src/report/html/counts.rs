@@ -2,21 +2,24 @@
 //!
 //! A *fault* is one period in which a job's counts were wrong. A *parent* is a periodic or parameterized job.
 
+use std::collections::BTreeMap;
+
 use maud::{Markup, html};
 
-use super::text::{EntrySet, LISTED, folding, sentence, signed, visible};
+use super::fault::{FaultCard, ending};
+use super::section::PageSection;
+use super::text::{EntrySet, LISTED, Moments, folding, sentence, signed, visible};
 use super::{chart, data};
-use crate::audit::fault::negative::NegativeChildren;
 use crate::audit::fault::{Fault, WrongCount};
 use crate::audit::finding::Finding;
-use crate::audit::words::prose::Prose;
-use crate::audit::words::{self, FaultWords, job_name};
+use crate::audit::words::{self, job_name};
+use crate::cluster::words::counted;
+use crate::doctor::Problem;
+use crate::report::faults::DescribedFault;
+use crate::report::outline::{ReportOutline, numbers};
 use crate::report::track::CountChange;
 use crate::report::{Chart, LogView, ReportPage};
-use crate::types::{Index, IndexSpan};
-
-/// A fault with its explanation.
-type WordedFault<'f> = (&'f Fault, FaultWords);
+use crate::types::{Index, IndexSpan, JobKey};
 
 /// One job's row in the table of wrong counts.
 struct FaultRow<'f> {
@@ -27,46 +30,110 @@ struct FaultRow<'f> {
 
 /// The table below a chart lists at most this many changes.
 const ROWS: usize = 60;
+/// If at most this many jobs have faults, they are all unfolded.
+const FEW_JOBS: usize = 3;
 
-pub fn faults(page: &ReportPage, _: &NegativeChildren, explained: &EntrySet) -> Markup {
-    let report = &page.report;
-    let log = &page.log;
-    let faults = words::of_all(&report.faults);
-    let others: Vec<&Finding> = report.findings.iter().filter(|finding| !finding.is_about_evidence()).collect();
-    html! {
-        (tables(&faults, log, explained))
-        @for (i, chart) in log.found.iter().enumerate() {
-            @let faults = faults.iter().filter(|(fault, _)| chart.parent.as_ref() == Some(&fault.key())).collect::<Vec<_>>();
-            (parent(log, i + 1, chart, &faults, explained))
+/// The incidents that consist only of faults which the page explains beside their charts.
+#[derive(Default)]
+pub struct ChartedIncidents {
+    /// Maps the number of an incident to the numbers of its charts.
+    charts: BTreeMap<usize, Vec<usize>>,
+}
+
+impl ChartedIncidents {
+    pub fn of(page: &ReportPage, faults: &[DescribedFault], outline: &ReportOutline<'_>) -> Self {
+        let mut charts = BTreeMap::new();
+        for numbered in &outline.incidents {
+            let problems = numbered.incident.problems.iter();
+            if let Some(numbers) = problems.map(|problem| chart_of_problem(page, faults, problem)).collect() {
+                charts.insert(numbered.number, numbers);
+            }
         }
-        @if !others.is_empty() { section { h2 { "Other findings" } (findings(others, explained)) } }
+        ChartedIncidents { charts }
+    }
+
+    /// Returns the number of the incident's first chart.
+    pub fn chart_of(&self, incident: usize) -> Option<usize> {
+        self.charts.get(&incident)?.first().copied()
+    }
+
+    fn incidents_of(&self, chart: usize) -> Vec<usize> {
+        self.charts.iter().filter(|(_, charts)| charts.contains(&chart)).map(|(incident, _)| *incident).collect()
     }
 }
 
-/// Renders the charts of the parent jobs without a listed fault.
-pub fn other_parents(page: &ReportPage, explained: &EntrySet) -> Markup {
+fn chart_of_problem(page: &ReportPage, faults: &[DescribedFault], problem: &Problem) -> Option<usize> {
+    let fault = faults.iter().take(page.report.faults.len()).find(|fault| fault.is_same_as(problem))?;
+    chart_of_job(&page.log, &fault.job)
+}
+
+/// Returns the number of the chart beside which the job's faults are explained.
+fn chart_of_job(log: &LogView, job: &JobKey) -> Option<usize> {
+    Some(log.found.iter().position(|chart| chart.parent.as_ref() == Some(job))? + 1)
+}
+
+/// Returns the section about the faults. It begins with the `totals` unless the header of the page has said as much.
+pub fn section(
+    page: &ReportPage,
+    totals: Option<&str>,
+    described: &[DescribedFault],
+    charted: &ChartedIncidents,
+    moments: &Moments<'_>,
+) -> Option<PageSection> {
+    let log = &page.log;
+    let faults = &page.report.faults;
+    // The table directly above the card of the only fault says when its count was wrong.
+    let known_facts = usize::from(faults.len() == 1);
+    let mut cards = Vec::new();
+    for (fault, DescribedFault { entries, facts, .. }) in faults.iter().zip(described) {
+        cards.push(FaultCard { fault, entries, facts: facts.get(known_facts..).unwrap_or_default() });
+    }
+    if faults.is_empty() && log.found.is_empty() && totals.is_none() {
+        return None;
+    }
+    let body = html! {
+        @if let Some(totals) = totals {
+            p { "The counts in Nomad's job summaries were compared with the jobs and allocations that exist. " (totals) }
+        }
+        (tables(faults, log, moments.explained))
+        @for (chart, number) in log.found.iter().zip(1..) {
+            @let cards: Vec<_> = cards.iter().filter(|card| chart.parent.as_ref() == Some(&card.fault.key())).collect();
+            @let body = html! { @for card in &cards { (card.render(cards.len() == 1, moments)) } };
+            @let faults: Vec<_> = cards.iter().map(|card| card.fault).collect();
+            (parent(log, number, chart, &faults, &body, &charted.incidents_of(number)))
+        }
+    };
+    let title = if faults.is_empty() { "Nomad's counts" } else { "Wrong counts" };
+    Some(PageSection::new("counts", title, body).linked_as("Counts"))
+}
+
+/// Returns the section with the findings that are neither about counts nor about the evidence.
+pub fn other_findings(page: &ReportPage, explained: &EntrySet) -> Option<PageSection> {
+    let others: Vec<&Finding> = page.report.findings.iter().filter(|finding| !finding.is_about_evidence()).collect();
+    (!others.is_empty()).then(|| PageSection::new("findings", "Other findings", findings(others, explained)))
+}
+
+/// Returns the section with the charts of the parent jobs without a listed fault.
+pub fn other_parents(page: &ReportPage) -> Option<PageSection> {
     let report = &page.report;
     let log = &page.log;
+    if log.others.is_empty() {
+        return None;
+    }
     let is_wrong = |chart: &Chart| chart.parent.as_ref().is_some_and(|job| report.wrong_outside_filter.contains(job));
     let are_all_right = report.complete && !log.others.iter().any(is_wrong) && report.lists_all_faults();
-    html! {
-        @if !log.others.is_empty() {
-            section {
-                h2 { "Parent jobs" }
-                (folding(log.others.len(), if are_all_right { "Always counted right" } else { "Without a listed fault" }, html! {
-                    @for (i, chart) in log.others.iter().enumerate() {
-                        (parent(log, log.found.len() + i + 1, chart, &[], explained))
-                    }
-                }))
-            }
-        }
-    }
+    let verdict = if are_all_right { "always counted right" } else { "without a listed fault" };
+    let body = html! {
+        @for (chart, number) in log.others.iter().zip(log.found.len() + 1..) { (parent(log, number, chart, &[], &html! {}, &[])) }
+    };
+    let preview = format!("{}, {verdict}", counted(log.others.len(), "job"));
+    Some(PageSection::new("parents", "Parent jobs", body).folded(preview))
 }
 
 /// Renders one row for each job that is or was counted wrong. If there are many, those that have healed are folded.
-fn tables(faults: &[WordedFault<'_>], log: &LogView, explained: &EntrySet) -> Markup {
+fn tables(faults: &[Fault], log: &LogView, explained: &EntrySet) -> Markup {
     let mut rows: Vec<FaultRow<'_>> = Vec::new();
-    for (fault, _) in faults {
+    for fault in faults {
         match rows.iter_mut().find(|row| row.first_fault.key() == fault.key()) {
             Some(row) => row.more += 1,
             None => rows.push(FaultRow { first_fault: fault, more: 0 }),
@@ -83,15 +150,14 @@ fn tables(faults: &[WordedFault<'_>], log: &LogView, explained: &EntrySet) -> Ma
 }
 
 fn table(rows: &[FaultRow<'_>], log: &LogView, explained: &EntrySet) -> Markup {
-    let chart_position = |fault: &Fault| log.found.iter().position(|chart| chart.parent.as_ref() == Some(&fault.key()));
     html! {
         table.faults {
             thead { tr { @for column in ["Job", "Now", "Should be", "Since", "Why", "State"] { th { (column) } } } }
             tbody { @for FaultRow { first_fault: fault, more } in rows { tr {
                 @let name = job_name(&fault.key());
                 th scope="row" {
-                    @match chart_position(fault) {
-                        Some(i) => a href=(format!("#job-{}", i + 1)) { (visible(&name)) },
+                    @match chart_of_job(log, &fault.key()) {
+                        Some(number) => a href={ "#job-" (number) } { (visible(&name)) },
                         None => (visible(&name)),
                     }
                 }
@@ -113,10 +179,6 @@ fn table(rows: &[FaultRow<'_>], log: &LogView, explained: &EntrySet) -> Markup {
             } } }
         }
     }
-}
-
-fn ending(fault: &Fault) -> Markup {
-    html! { @if fault.unknown_from().is_some() { span.quiet { (fault.ending()) } } @else { span.good { "✓ " (fault.ending()) } } }
 }
 
 struct ShownCount {
@@ -150,26 +212,32 @@ fn reason(fault: &Fault) -> &'static str {
     }
 }
 
-/// Renders the charts of a parent with its faults beside them. A job that is not a parent gets only the faults.
-fn parent(log: &LogView, number: usize, chart: &Chart, faults: &[&WordedFault<'_>], explained: &EntrySet) -> Markup {
-    let is_open = faults.iter().any(|(fault, _)| fault.wrong_now) || (!faults.is_empty() && log.found.len() <= 3);
-    let close_range = faults.first().and_then(|(fault, _)| close_up(log, chart, fault));
-    let cards = html! { @for (fault, words) in faults { (card(fault, words, faults.len() == 1, explained)) } };
+/// Renders the charts of a parent with its faults beside them. A job gets only its faults if it is not a parent, or if
+/// its counts never change.
+fn parent(
+    log: &LogView,
+    number: usize,
+    chart: &Chart,
+    faults: &[&Fault],
+    cards: &Markup,
+    incidents: &[usize],
+) -> Markup {
+    let is_wrong_now = faults.iter().any(|fault| fault.wrong_now);
+    // On a page with many jobs, only the first one is unfolded. The table above them has a row for each.
+    let is_open = !faults.is_empty() && (log.found.len() <= FEW_JOBS || (is_wrong_now && number == 1));
+    let has_picture = !chart.changes.is_empty() && chart::constant_counts(chart, log.range.0).is_none();
+    let close_range = faults.first().and_then(|fault| close_up(log, chart, fault));
     html! {
         details.job open[is_open] {
-            summary id=(format!("job-{number}")) {
+            summary {
                 h3 { (visible(&chart.name())) }
-                span.quiet { @match chart.changes.last() {
-                    Some(CountChange { counts: Some(counts), .. }) => @for (i, (name, count)) in chart.lanes().iter().zip(counts).enumerate() {
-                        @if i > 0 { ", " } (name) " " (signed(*count))
-                    },
-                    Some(change) if change.is_unknown() => "its last counts are unknown",
-                    Some(_) => "no longer exists",
-                    None => "",
-                } }
+                span.quiet { (last_counts(chart)) }
+                @if !incidents.is_empty() {
+                    " " span.quiet { "(incident" @if incidents.len() > 1 { "s" } " " (numbers(incidents.iter().copied())) ")" }
+                }
             }
-            @if chart.changes.is_empty() { (cards) } @else {
-                div.beside {
+            div id={ "job-" (number) } class=[has_picture.then_some("beside")] {
+                @if has_picture {
                     div {
                         @let caption = if log.types.is_empty() { "The state," } else { "The whole log," };
                         (chart::figure(log, number, chart, chart::ChartView { range: log.range, caption }))
@@ -180,9 +248,26 @@ fn parent(log: &LogView, number: usize, chart: &Chart, faults: &[&WordedFault<'_
                         (data::track(number, &chart.changes))
                     }
                     div { (cards) (changes(chart, close_range.unwrap_or(log.range))) }
+                } @else if faults.is_empty() {
+                    p.quiet { "The evidence shows no change of its counts." }
+                } @else {
+                    (cards)
                 }
             }
         }
+    }
+}
+
+fn last_counts(chart: &Chart) -> String {
+    match chart.changes.last() {
+        Some(CountChange { counts: Some(counts), .. }) => {
+            let counts =
+                chart.lanes().into_iter().zip(counts).map(|(name, count)| format!("{name} {}", signed(*count)));
+            counts.collect::<Vec<_>>().join(", ")
+        }
+        Some(change) if change.is_unknown() => "its last counts are unknown".to_owned(),
+        Some(_) => "no longer exists".to_owned(),
+        None => String::new(),
     }
 }
 
@@ -201,25 +286,6 @@ fn close_up(log: &LogView, chart: &Chart, fault: &Fault) -> IndexSpan {
     let changes = chart.changes.iter().filter(|change| (start..=end).contains(&change.index)).count();
     let is_closer = 2 * end.0.saturating_sub(start.0) < last.0.saturating_sub(first.0);
     (is_closer && changes > 1).then_some((start, end))
-}
-
-/// Renders one fault. A fault that has healed is folded, unless it is the job's only one.
-fn card(fault: &Fault, words: &FaultWords, is_only: bool, explained: &EntrySet) -> Markup {
-    let title = &words::wrong_counts(fault);
-    let entries = fault.entries();
-    let text = html! {
-        p.quiet { (sentence(&words::since(fault), explained)) }
-        @for text in words.explanation.iter().chain(&words.remedy) {
-            p { (sentence(&Prose::mentioning(text, &entries), explained)) }
-        }
-    };
-    html! {
-        @if fault.wrong_now {
-            article.card.error[!fault.is_harmless()] { h4 { (visible(title)) } (text) }
-        } @else {
-            details.card open[is_only] { summary { (ending(fault)) " " (visible(title)) } (text) }
-        }
-    }
 }
 
 /// Renders the findings that are not about counts, grouped under their headings.
