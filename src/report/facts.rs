@@ -114,12 +114,8 @@ impl ReportFact {
         if let Some(command) = &hint.command {
             return ReportFact::new("Hint", &hint.before).command(command).text(&hint.after);
         }
-        // A ledger has only the text of the remedy for a wrong count, and an older ledger only that of any hint.
-        let fact = match hint.before.strip_prefix("To repair: ") {
-            Some(remedy) => ReportFact::new(REPAIR, "").text_with_commands(remedy),
-            None => ReportFact::new("Hint", "").text_with_commands(&hint.before),
-        };
-        fact.text(&hint.after)
+        // A ledger has only the text of the hint for a wrong count, and an older ledger only that of any hint.
+        ReportFact::new("Hint", "").text_with_commands(&hint.before).text(&hint.after)
     }
 
     /// Words an attribution without the moment of its act.
@@ -211,8 +207,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_stored_remedy_is_a_repair_with_a_command_and_a_name_keeps_its_backticks() {
-        let fact = ReportFact::of_hint(&ProblemHint::plain("To repair: stop a`b`, then run `nomad system gc`."));
-        assert_eq!(fact, ReportFact::new(REPAIR, "stop a`b`, then run ").command("nomad system gc").text("."));
+    fn a_stored_hint_shows_its_command_and_a_name_keeps_its_backticks() {
+        let fact = ReportFact::of_hint(&ProblemHint::plain("Stop a`b`, then run `nomad system gc`."));
+        assert_eq!(fact, ReportFact::new("Hint", "Stop a`b`, then run ").command("nomad system gc").text("."));
     }
 }

@@ -82,7 +82,7 @@ pub(crate) fn remedy(fault: &Fault) -> Vec<String> {
     let Some(RepairAdvice { preparation, command, mut notes }) = RepairAdvice::of(fault) else { return Vec::new() };
     if let Some(command) = command {
         let first = preparation.map(|preparation| format!("{preparation}, then ")).unwrap_or_default();
-        notes.insert(0, format!("To repair: {first}run `{command}`."));
+        notes.insert(0, format!("To repair the count, {first}run `{command}`."));
     }
     notes
 }

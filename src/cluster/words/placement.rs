@@ -26,7 +26,10 @@ impl Obstacle {
             Obstacle::Exhausted { resource, nodes } if resource.contains("collision") => {
                 format!("{resource}{}", on(nodes))
             }
-            Obstacle::Exhausted { resource, nodes } => format!("{resource} {is} exhausted{}", on(nodes)),
+            Obstacle::Exhausted { resource, nodes } => {
+                let is = if resource == "cores" { tense.pick("are", "were") } else { is };
+                format!("{resource} {is} exhausted{}", on(nodes))
+            }
             Obstacle::PortTaken { port, nodes } => format!("port {port} {is} taken{}", on(nodes)),
             Obstacle::Quota(limit) => format!("the quota {is} reached ({limit})"),
             Obstacle::Constraint { text, nodes } if text.starts_with("missing ") => format!("{text}{}", on(nodes)),

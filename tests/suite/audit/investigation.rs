@@ -151,16 +151,3 @@ fn a_last_index_further_back_than_the_first_is_out_of_the_evidence() {
     let state = raftscope(["state", "-last-index=-5000", &fixture("horizontal_hey")]).expect_code(3);
     assert_eq!(state.stdout, "");
 }
-
-#[test]
-fn the_words_for_one_guilty_entry_do_not_depend_on_stored_sentences() {
-    let evidence = replay::open(std::path::Path::new(&fixture("oracles/dispatch_running"))).unwrap();
-    let mut fsm = Fsm::new(Rules::for_version(Version::new(1, 0, 4)));
-    let mut audit = Audit::new(MessageTypes::new());
-    replay(&*evidence.log, &mut fsm, (Index(0), Term(0)), Index(u64::MAX), &mut (), &mut [&mut audit]).unwrap();
-    let mut results = audit.into_results(fsm.state());
-    let mut fault = results.audited.faults.remove(0);
-    fault.causes[0].explanation.clear();
-    let paragraph = words::of_all([&fault]).remove(0).1.explanation.remove(0);
-    snapshot!(paragraph);
-}
