@@ -4,12 +4,6 @@
 use crate::support::commands::{fixture, run_line};
 use crate::support::run::{Output, raftscope};
 use crate::support::transcript::snapshot;
-use raftscope::audit::{Audit, words};
-use raftscope::entry::message_type::MessageTypes;
-use raftscope::fsm::Fsm;
-use raftscope::fsm::rules::Rules;
-use raftscope::replay::{self, replay};
-use raftscope::types::{Index, Term, Version};
 use serde_json::{Value, json};
 
 /// Pending, Running, Dead of a parent in what `state` printed.
