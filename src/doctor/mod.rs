@@ -114,13 +114,15 @@ pub use types::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
 pub(crate) use view::attribution::check_words;
 #[doc(hidden)]
 pub use view::attribution::{AttributionWords, CauseAttribution};
+#[doc(hidden)]
+pub use view::clock::{ViewClock, ViewPeriod};
 pub(crate) use view::command_source::CommandSource;
 #[doc(hidden)]
 pub use view::ending::EndingView;
 #[doc(hidden)]
 pub use view::gate_verdict::{GateOutcome, GateVerdict};
 #[doc(hidden)]
-pub use view::incident::{IncidentView, ProblemTotals, ProblemView, ViewClock, ViewPeriod};
+pub use view::incident::{IncidentView, ProblemView};
 #[doc(hidden)]
 pub use view::lookup::IdPrefix;
 #[doc(hidden)]
@@ -131,6 +133,8 @@ pub use view::screen::{IncidentClaim, IncidentDetail, share_lines};
 #[doc(hidden)]
 pub use view::summary::JobCondition;
 pub(crate) use view::summary::StatusSummary;
+#[doc(hidden)]
+pub use view::totals::ProblemTotals;
 #[doc(hidden)]
 pub use watch::IncidentWatch;
 

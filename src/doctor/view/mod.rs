@@ -2,8 +2,10 @@
 
 pub mod attribution;
 mod brevity;
+pub mod clock;
 pub mod command_source;
 pub mod ending;
+mod filtering;
 pub mod gate_verdict;
 pub mod incident;
 pub mod lookup;
@@ -15,3 +17,4 @@ pub mod repeats;
 pub mod report;
 pub mod screen;
 pub mod summary;
+pub mod totals;

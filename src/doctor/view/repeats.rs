@@ -8,7 +8,8 @@ use std::mem::{Discriminant, discriminant};
 use foldhash::HashMap;
 use jiff::SignedDuration;
 
-use super::incident::{IncidentView, ViewClock, ViewPeriod};
+use super::clock::{ViewClock, ViewPeriod};
+use super::incident::IncidentView;
 use super::report::DoctorReport;
 use crate::cluster::health::Mark;
 use crate::cluster::health::series::EventSeries;

@@ -5,7 +5,7 @@
 mod stops;
 mod tasks;
 
-use super::incident::ViewClock;
+use super::clock::ViewClock;
 use crate::cluster::acts::short;
 use crate::cluster::health::Mark;
 use crate::cluster::health::recount::belongs_to;

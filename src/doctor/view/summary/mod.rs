@@ -9,7 +9,7 @@ use crate::doctor::status::{HealthStatus, derive};
 
 use jiff::Timestamp;
 
-use super::incident::ViewClock;
+use super::clock::ViewClock;
 use super::plain_facts::{PlainFact, PlainFactKind};
 use super::report::DoctorReport;
 use crate::cluster::acts::Subject;
@@ -66,7 +66,7 @@ impl StatusSummary {
     }
 
     fn is_examined(&self) -> bool {
-        !matches!(&self.subject, Subject::Object(object) if !super::report::is_examined(object.kind))
+        !matches!(&self.subject, Subject::Object(object) if !super::filtering::is_examined(object.kind))
     }
 
     /// Adds the status summary to a report that has the problems of this object alone. `has_all_problems` is false if a

@@ -17,7 +17,7 @@ use crate::doctor::status::{
     WorkingChecks,
 };
 use crate::doctor::types::wording::{Audience, Wording};
-use crate::doctor::view::incident::ViewClock;
+use crate::doctor::view::clock::ViewClock;
 
 impl StatusSummary {
     /// Says how a job stands without calling it healthy, because a warning could hide in a table that was not read.
