@@ -31,18 +31,26 @@ impl Problem {
 }
 
 impl<'p> IncidentView<'p> {
-    /// `report` is the one that has the incident.
+    /// Leaves out what seldom matters. The incident must belong to `report`.
     pub fn shorten(&mut self, report: &DoctorReport) {
+        self.is_short = true;
+        self.omits_settings = !self.is_open && !report.answer.is_about_job;
         let is_answered = self.lead.is_some_and(Problem::has_answer_in_reason)
             || (report.answer.do_facts_answer && !self.facts_in(report).is_empty());
-        self.omits_settings = !self.is_open && !report.answer.is_about_job;
-        self.attributions.retain(|one| {
-            !(one.is_routine() || (self.omits_settings && one.is_setting()) || (is_answered && one.is_unknown()))
-        });
+        let mut attributions = std::mem::take(&mut self.attributions);
+        attributions.retain(|attribution| !self.omits_setting(attribution));
+        if is_answered {
+            attributions.retain(|attribution| !attribution.is_unknown());
+        }
+        self.attributions = attributions;
         if self.problems().any(|problem| Some(&*problem.next) == self.next && problem.links.is_next_redundant) {
             self.next = None;
         }
-        self.is_short = true;
+    }
+
+    /// Returns true if the attribution names a setting that this view leaves out.
+    pub(super) fn omits_setting(&self, attribution: &CauseAttribution<'_>) -> bool {
+        (self.is_short && attribution.is_routine()) || (self.omits_settings && attribution.is_setting())
     }
 
     /// Returns what else a repair changes. A short view does not list the changes of its cause a second time.
@@ -53,7 +61,7 @@ impl<'p> IncidentView<'p> {
             && let Some(note) = &owner.links.note_beside_cause
             && causes.any(|cause| owner.links.repair_basis == Some(RepairBasis::Update(cause.index)))
         {
-            return Some(note.as_str()).filter(|note| !note.is_empty());
+            return if note.is_empty() { None } else { Some(note) };
         }
         repair.note.as_deref()
     }

@@ -21,7 +21,7 @@ pub struct ViewClock {
 }
 
 impl ViewClock {
-    /// `11:09:21, entry 411 or earlier`, or only the time. It is `None` if the reader would learn nothing from either.
+    /// Returns `11:09:21, entry 411 or earlier`, or only the time. Returns `None` if neither would inform the reader.
     pub fn moment(self, mark: Mark) -> Option<String> {
         if self.cites_entries {
             return Some(mark.words(self.today));
@@ -47,17 +47,18 @@ impl ViewClock {
 #[non_exhaustive]
 pub struct ViewPeriod {
     pub since: Mark,
-    /// `None` while it is open.
+    /// `None` while the problem or the incident is open.
     pub until: Option<Mark>,
-    /// Set if it ended in a gap, between this moment and `until`.
+    /// Set if the problem ended in a gap of the log, between this moment and `until`.
     earliest_end: Option<Mark>,
+    /// True if the problem may have lasted through the gap in which it seems to end.
     may_have_continued: bool,
     /// `None` if the log has no times.
     pub seconds: Option<i64>,
 }
 
 impl DoctorReport {
-    /// The clock for an output that gives the date and the zone of the moment that was diagnosed.
+    /// Returns the clock for an output that gives the date and the zone of the moment that was diagnosed.
     #[doc(hidden)]
     pub fn clock(&self) -> ViewClock {
         ViewClock { now: self.at, today: self.at.time, cites_entries: !self.is_live() }
@@ -65,7 +66,7 @@ impl DoctorReport {
 }
 
 impl Mark {
-    /// `11:09:21, entry 411 or earlier`. The date and the zone appear unless they are those of `today`.
+    /// Returns words such as `11:09:21, entry 411 or earlier`. The date and the zone appear unless they are those of `today`.
     #[doc(hidden)]
     pub fn words(self, today: Option<Timestamp>) -> String {
         let time = self.time.map(|time| format!("{}, ", times::beside(time, today))).unwrap_or_default();
@@ -92,21 +93,23 @@ impl ViewPeriod {
         Some([self.earliest_end?, Mark { or_earlier: false, ..self.until? }])
     }
 
-    /// Returns the clause that must follow those two moments.
+    /// Returns the clause that must follow the moments of [`ViewPeriod::ended_between`]. It can be empty.
     pub fn doubt(self) -> &'static str {
         if self.may_have_continued { ", unless it outlasted that gap" } else { "" }
     }
 
-    /// `7 min`, `at least 7 min` or `2 min to 7 min`; `None` if the evidence does not show the length or any bound of it.
+    /// Returns `7 min`, `at least 7 min` or `2 min to 7 min`, or `None` if the evidence does not bound the length.
     pub fn length(self) -> Option<String> {
         let seconds = self.seconds?;
-        let least = self.earliest_end.and_then(|end| end.since(self.since)).filter(|nanos| *nanos >= SECOND);
-        if let Some(least) = least.map(|nanos| seconds_in_words(nanos / SECOND)) {
-            return Some(match seconds_in_words(seconds) {
-                _ if self.since.or_earlier || self.may_have_continued => format!("at least {least}"),
-                most if most == least => most,
-                most => format!("{least} to {most}"),
-            });
+        if let Some(nanos) = self.earliest_end.and_then(|end| end.since(self.since))
+            && nanos >= SECOND
+        {
+            let least = seconds_in_words(nanos / SECOND);
+            if self.since.or_earlier || self.may_have_continued {
+                return Some(format!("at least {least}"));
+            }
+            let most = seconds_in_words(seconds);
+            return Some(if most == least { most } else { format!("{least} to {most}") });
         }
         let bound = match (self.since.or_earlier, self.until.is_some_and(|until| until.or_earlier)) {
             (false, false) => "",

@@ -8,6 +8,7 @@ use crate::doctor::problems::ending::{EndingAct, EndingKind, ProblemEnding};
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::types::terms::ProblemObject;
 
+/// The end of one problem, which can also stand for the end of its incident.
 #[derive(Clone, Copy, Debug)]
 pub struct EndingView<'p> {
     problem: &'p Problem,
@@ -35,18 +36,20 @@ impl<'p> EndingView<'p> {
         let others = || incident.problems.iter().filter(|other| other.object_key() != last.object_key());
         let peers: Vec<_> = others().filter(|other| weight(other) == weight(last)).collect();
         let names_object = if peers.is_empty() {
-            others().any(|other| other.until.zip(last.until).is_some_and(|(own, end)| own.is_after(end)))
+            others().any(|other| ends_after(other, last))
         } else {
             peers.iter().any(|other| !view.holds_for(other))
         };
         Some(EndingView { names_object, ..view })
     }
 
+    /// Returns true if the other problem ended in the same way, and through the same acts.
     fn holds_for(self, other: &Problem) -> bool {
         let entries = |ending: &ProblemEnding| {
             [ending.act.as_ref().map(|act| act.at.index), ending.retry.as_ref().map(|act| act.at.index)]
         };
-        other.ending.as_ref().is_some_and(|own| own.kind == self.ending.kind && entries(own) == entries(self.ending))
+        let Some(ending) = &other.ending else { return false };
+        ending.kind == self.ending.kind && entries(ending) == entries(self.ending)
     }
 
     /// Returns true if the end of the other problem needs no sentence beside this one.
@@ -92,11 +95,15 @@ impl<'p> EndingView<'p> {
         }
     }
 
-    /// `when`, or `2 s after`.
+    /// Returns the words that relate the end to an act: `when`, or `2 s after`.
     fn delay(self, act: &EndingAct) -> String {
         let Some(until) = self.problem.until.filter(|until| until.index > act.at.index) else {
             return "when".to_owned();
         };
         until.since(act.at).map_or_else(|| "after".to_owned(), |nanos| format!("{} after", time_span(nanos)))
     }
+}
+
+fn ends_after(problem: &Problem, other: &Problem) -> bool {
+    matches!((problem.until, other.until), (Some(end), Some(other_end)) if end.is_after(other_end))
 }

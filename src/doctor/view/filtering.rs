@@ -9,7 +9,7 @@ use crate::doctor::types::terms::ProblemObject;
 use crate::evidence::EvidenceError;
 use crate::query::filter::{EntryType, Facts, Filter, JobFact, carried};
 use crate::replay::Replay;
-use crate::types::{Index, JobKey, Term};
+use crate::types::{JobKey, Term};
 
 impl DoctorReport {
     /// Keeps the problems that match. `index`, `term` and `type` are those of a problem's first entry, and `by` is the
@@ -33,7 +33,7 @@ impl DoctorReport {
     }
 }
 
-/// The kind of the problems that an object of this kind can have.
+/// Returns the kind under which the problems of such an object are reported.
 fn problem_kind(kind: ObjectKind) -> Option<ProblemObject> {
     Some(match kind {
         ObjectKind::CsiVolume | ObjectKind::HostVolume => ProblemObject::Volume,
@@ -46,12 +46,13 @@ fn problem_kind(kind: ObjectKind) -> Option<ProblemObject> {
     })
 }
 
-/// Whether a check looks at objects of this kind, or at what they contain.
+/// Returns true if a check looks at objects of this kind, or at what they contain.
 pub(crate) fn is_examined(kind: ObjectKind) -> bool {
     kind == ObjectKind::Namespace || problem_kind(kind).is_some()
 }
 
-/// Whether it is a problem of this token, volume or the like. A filter knows those of jobs and nodes.
+/// Returns true if the problem belongs to this token, volume or similar object. The filter itself matches the problems
+/// of jobs and nodes.
 fn is_about(problem: &Problem, subject: &Subject) -> bool {
     match subject {
         Subject::Token(accessor, name) => {
@@ -72,12 +73,16 @@ fn is_about(problem: &Problem, subject: &Subject) -> bool {
     }
 }
 
+/// Returns what a filter can ask about a problem.
 fn facts<'p>(problem: &'p Problem, replay: Option<&'p Replay>) -> Result<Facts<'p>, EvidenceError> {
     let index = problem.since.index;
     let mut facts = Facts::of(index, Term(0), EntryType::Snapshot);
-    if let Some(replay) = replay.filter(|replay| replay.evidence.log.bounds().is_some_and(|log| log.0 <= index)) {
+    if let Some(replay) = replay
+        && replay.evidence.log.bounds().is_some_and(|(first, _)| first <= index)
+    {
         replay.evidence.log.entries(index..=index, &mut |record| {
-            (facts.term, facts.kind) = (record.term, carried::facts(&record).0.kind);
+            facts.term = record.term;
+            facts.kind = carried::facts(&record).0.kind;
         })?;
     }
     let ids = |ids: &'p [String]| ids.iter().map(Into::into).collect();

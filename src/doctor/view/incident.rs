@@ -1,6 +1,7 @@
 //! One view of an incident for every output that people read: the terminal, Markdown, HTML, alerts and the web UI.
 //!
-//! The view decides what is said, and with which counts and times. An output only lays it out, and escapes it.
+//! The view decides what is said, and with which counts and times. An output only lays it out, and escapes it. The
+//! *lead* of a view is the problem that its headline describes, and the other listed problems are its *members*.
 
 use foldhash::HashSet;
 
@@ -30,7 +31,7 @@ pub struct ProblemView<'p> {
     /// A sentence without its full stop. `None` if the headline says it all.
     pub reason: Option<String>,
     pub period: ViewPeriod,
-    /// Only those that the view of the incident lacks.
+    /// The attributions that the view of the incident lacks.
     pub attributions: Vec<CauseAttribution<'p>>,
     /// `None` also if the view of the incident says how the problem ended.
     pub ending: Option<EndingView<'p>>,
@@ -40,7 +41,7 @@ pub struct ProblemView<'p> {
 #[non_exhaustive]
 pub struct IncidentView<'p> {
     pub id: &'p str,
-    /// The worst among the listed problems that are open, or among all of them if none is open.
+    /// The worst severity of the listed problems that are open, or of all listed problems if none is open.
     pub severity: ProblemSeverity,
     /// True if a listed problem is open.
     pub is_open: bool,
@@ -54,7 +55,7 @@ pub struct IncidentView<'p> {
     pub earlier_start: Option<Mark>,
     /// Set if `period` is that of a problem which ended before its object had recovered.
     later_end: Option<LaterEnd>,
-    /// It is empty if the cause only repeats the headline, or if several objects have no known cause.
+    /// The list is empty if the cause only repeats the headline, or if several objects have no known cause.
     pub attributions: Vec<CauseAttribution<'p>>,
     /// `None` while a listed problem is open, and if the evidence does not show how the incident ended.
     pub ending: Option<EndingView<'p>>,
@@ -77,6 +78,7 @@ pub struct IncidentView<'p> {
     /// This period covers all listed problems. `period` can be shorter.
     pub(super) whole_period: ViewPeriod,
     pub(super) clock: ViewClock,
+    /// True once [`IncidentView::shorten`] has been called.
     pub(super) is_short: bool,
     pub(super) omits_settings: bool,
 }
@@ -87,7 +89,7 @@ enum LaterEnd {
     StillOpen,
 }
 
-/// The entry of a bound can be much later than its time.
+/// Returns true if `start` is before `other`. If `other` is only a bound, its entry can be much later than its time.
 fn is_clearly_before(start: Mark, other: Mark) -> bool {
     start.index < other.index && !(other.or_earlier && other.is_within(FIRST_ATTEMPT, start))
 }
@@ -131,9 +133,12 @@ impl<'p> Incident<'p> {
         };
         let Some(first) = self.problems.first() else { return whole };
         let is_of_first = |other: &&Problem| (&other.namespace, &other.object) == (&first.namespace, &first.object);
-        let is_about_first = self.problems.iter().all(is_of_first)
-            || if self.is_whole { self.objects == 1 } else { self.problems.len() <= FEW_PROBLEMS };
-        if is_about_first { self.view_of_problem(first, whole) } else { self.view_of_several(whole) }
+        let is_small = if self.is_whole { self.objects == 1 } else { self.problems.len() <= FEW_PROBLEMS };
+        if is_small || self.problems.iter().all(is_of_first) {
+            self.view_of_problem(first, whole)
+        } else {
+            self.view_of_several(whole)
+        }
     }
 
     /// Returns true if nodes were drained, the drains have ended, and nothing else belongs to the incident.
@@ -143,7 +148,7 @@ impl<'p> Incident<'p> {
             && self.problems.iter().any(|problem| problem.check == CheckId::DrainUnfinished.name())
     }
 
-    /// The problems apart from drains and ineligible nodes, or all of them if the incident has no others.
+    /// Returns the problems apart from drains and ineligible nodes, or all of them if the incident has no others.
     pub(crate) fn notable_problems(&self) -> Vec<&'p Problem> {
         let others: Vec<_> = self.problems.iter().copied().filter(|problem| !is_maintenance(problem)).collect();
         if others.is_empty() { self.problems.clone() } else { others }
@@ -155,7 +160,7 @@ impl<'p> Incident<'p> {
             !self.is_whole && self.objects > 1 && first.open && self.brief.is_none_or(|brief| !brief.only_counts_jobs);
         let mut view = IncidentView {
             period: ViewPeriod::of(first, whole.clock),
-            earlier_start: Some(self.since).filter(|since| is_all_of_it && is_clearly_before(*since, first.since)),
+            earlier_start: (is_all_of_it && is_clearly_before(self.since, first.since)).then_some(self.since),
             attributions: first.attributions(),
             ending: EndingView::of(first),
             part_of: is_part.then(|| whole.headline.to_string()),
@@ -173,7 +178,7 @@ impl<'p> Incident<'p> {
         if view.quoted_problem().is_some() {
             view.attributions.retain(|attribution| !attribution.is_unknown());
         }
-        if let Some(note) = self.brief.and_then(|brief| brief.reason.as_ref()).filter(|_| is_all_of_it) {
+        if is_all_of_it && let Some(note) = self.brief.and_then(|brief| brief.reason.as_ref()) {
             let start = view.reason.take().map_or(format!("{}:", first.object_name()), |reason| reason + ";");
             view.reason = Some(format!("{start} {note}"));
         }
@@ -199,7 +204,9 @@ impl<'p> Incident<'p> {
             view.names = &[];
         }
         let Some(brief) = self.brief else { return view };
-        view.cause_in_headline = self.cause.filter(|_| brief.names_cause).map(|cause| cause.at());
+        if brief.names_cause {
+            view.cause_in_headline = self.cause.map(|cause| cause.at());
+        }
         match self.problems.iter().find(|problem| brief.quoted.as_ref() == Some(&problem.id)) {
             Some(quoted) => {
                 view.lead_with(quoted);
@@ -236,22 +243,26 @@ impl<'p> IncidentView<'p> {
         self.lead.iter().chain(&self.others).copied()
     }
 
-    /// The listed problems apart from `lead`. The one that says most is first.
+    /// Returns the listed problems apart from `lead`. The most informative is first.
     pub fn members(&self) -> impl ExactSizeIterator<Item = ProblemView<'p>> {
-        self.others.iter().map(|&problem| {
-            let Account { mut headline, reason } = problem.account(self.clock.audience());
-            // Each output gives the period of a member right after its headline.
-            headline.lasted = None;
-            let mut attributions = problem.attributions();
-            attributions.retain(|own| own.is_of_stage() || !own.is_unknown());
-            attributions.retain(|own| !own.restates(problem) && own.adds_to(&self.attributions));
-            attributions
-                .retain(|own| !((self.is_short && own.is_routine()) || (self.omits_settings && own.is_setting())));
-            let period = ViewPeriod::of(problem, self.clock);
-            let is_told = self.ending.is_some_and(|ending| ending.speaks_for(problem));
-            let ending = if is_told { None } else { EndingView::of(problem) };
-            ProblemView { problem, headline, reason, period, attributions, ending }
-        })
+        self.others.iter().map(|problem| self.member(problem))
+    }
+
+    fn member(&self, problem: &'p Problem) -> ProblemView<'p> {
+        let Account { mut headline, reason } = problem.account(self.clock.audience());
+        // Each output gives the period of a member right after its headline.
+        headline.lasted = None;
+        let mut attributions = problem.attributions();
+        attributions.retain(|attribution| {
+            (attribution.is_of_stage() || !attribution.is_unknown())
+                && !attribution.restates(problem)
+                && attribution.adds_to(&self.attributions)
+                && !self.omits_setting(attribution)
+        });
+        let period = ViewPeriod::of(problem, self.clock);
+        let shares_ending = self.ending.is_some_and(|ending| ending.speaks_for(problem));
+        let ending = if shares_ending { None } else { EndingView::of(problem) };
+        ProblemView { problem, headline, reason, period, attributions, ending }
     }
 
     /// Returns true if a listed problem other than `lead` quotes the output of a task or a check.
@@ -274,9 +285,9 @@ impl<'p> IncidentView<'p> {
         }
     }
 
-    /// The attributions that add something to the headline.
+    /// Returns the attributions that add something to the headline.
     pub(crate) fn informative_attributions(&self) -> impl Iterator<Item = &CauseAttribution<'p>> {
-        self.attributions.iter().filter(|one| !one.names_nothing())
+        self.attributions.iter().filter(|attribution| !attribution.names_nothing())
     }
 }
 

@@ -1,4 +1,6 @@
 //! Finds the problems that the ID of a page, an incident or a problem stands for.
+//!
+//! A *page* is the alert that an object's problems send to the person on call.
 
 use std::collections::{BTreeSet, HashSet};
 use std::ops::RangeInclusive;
@@ -15,7 +17,7 @@ use crate::error::Error;
 pub struct IdPrefix(String);
 
 impl IdPrefix {
-    /// `None` if no such ID can begin with the text. Fewer than four digits are more likely a job's name, such as `db`.
+    /// Returns `None` if no such ID can begin with the text. Fewer than four digits are more likely a job's name, such as `db`.
     pub fn parse(text: &str) -> Option<Self> {
         const DIGITS: RangeInclusive<usize> = 4..=12;
         let fits = DIGITS.contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_hexdigit());
@@ -42,7 +44,7 @@ enum IdKind {
     Page,
 }
 
-/// The IDs that lead to a problem. An incident that has joined an older one had the ID that its first problem gave it.
+/// Returns the IDs that lead to a problem. An incident that has joined an older one had the ID that its first problem gave it.
 fn ids_of(problem: &Problem) -> [(IdKind, String); 4] {
     [
         (IdKind::Problem, problem.id.clone()),
@@ -60,17 +62,17 @@ impl DoctorReport {
     pub(crate) fn keep_identified(&mut self, prefix: &IdPrefix, wants_earlier_pages: bool) -> Result<bool, Error> {
         let mut ids = BTreeSet::new();
         let mut kind = None;
-        let mut found = Vec::new();
+        let mut matches = Vec::new();
         for problem in &self.problems {
-            for (own_kind, id) in ids_of(problem).into_iter().filter(|(_, id)| prefix.matches(id)) {
+            for (matched_kind, id) in ids_of(problem).into_iter().filter(|(_, id)| prefix.matches(id)) {
                 ids.insert(id);
-                kind = Some(own_kind);
-                found.push(problem);
+                kind = Some(matched_kind);
+                matches.push(problem);
             }
         }
         prefix.check_unique(ids.iter())?;
         let Some(kind) = kind else { return Ok(false) };
-        let mut incidents: HashSet<_> = found.iter().map(|problem| problem.incident.clone()).collect();
+        let mut incidents: HashSet<_> = matches.iter().map(|problem| problem.incident.clone()).collect();
         if kind == IdKind::Page && !wants_earlier_pages {
             incidents = latest_paged(&self.problems, &incidents);
         }
@@ -82,8 +84,8 @@ impl DoctorReport {
     }
 }
 
-/// Returns those of the incidents that have an open error, or else the one whose last error ended last. Warnings count
-/// only if there was no error.
+/// Returns the incidents that have an open error, or else the incident whose last error ended last. Warnings count only
+/// if there was no error.
 fn latest_paged(problems: &[Problem], incidents: &HashSet<String>) -> HashSet<String> {
     let members = || problems.iter().filter(|problem| incidents.contains(&problem.incident));
     let recency = |problem: &Problem| {

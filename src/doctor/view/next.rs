@@ -52,8 +52,8 @@ impl NextCommand {
     /// Returns a command that prints the fields which the blamed version changed. Without a log, only Nomad can.
     fn showing_update(problem: &Problem, replayable: Option<&RangeInclusive<Index>>) -> Option<Self> {
         let (job, entry) = problem.blamed_update()?;
-        let LiveDetail::VersionChanges { entry: known, command } = problem.live_detail()? else { return None };
-        if *known != entry {
+        let LiveDetail::VersionChanges { entry: submitted, command } = problem.live_detail()? else { return None };
+        if *submitted != entry {
             return None;
         }
         // `diff` hides the same values as the cause does, so only Nomad can show those.
@@ -83,7 +83,7 @@ impl NextCommand {
         Some(NextCommand::History(arguments))
     }
 
-    /// The history of a sender lists the acts of an operation one by one. That of the cluster has one line for them.
+    /// Returns the history of an operation. It selects the sender if possible, because only that lists each act.
     fn showing_operation(operation: &Operation) -> Self {
         let mut arguments = match sender_of(operation) {
             Some(sender) if sender.starts_with('-') => vec![format!("--by={sender}")],
@@ -159,8 +159,9 @@ impl<'p> Incident<'p> {
     /// Returns the command for the operation behind an open incident, or else that of one of its worst problems.
     #[doc(hidden)]
     pub fn next_command(&self) -> Option<&'p str> {
-        let has_cause = |problem: &Problem| {
-            problem.cause.as_ref().zip(self.cause).is_some_and(|(own, shared)| own.index == shared.index)
+        let has_cause = |problem: &Problem| match (&problem.cause, self.cause) {
+            (Some(cause), Some(shared)) => cause.index == shared.index,
+            _ => false,
         };
         let open = self.problems.iter().filter(|problem| problem.open);
         let lead = open.min_by_key(|problem| {

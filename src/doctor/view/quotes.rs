@@ -11,14 +11,14 @@ use crate::fsm::id::Id;
 use crate::support::task_output::{MOST_LINES, SHORT_LINES, StreamExcerpt};
 
 impl DoctorReport {
-    /// The problems of one job share its lines. The `earlier` quotations have lines of their own.
+    /// Limits the number of quoted lines for each job. The `earlier` quotations have a separate limit.
     pub(crate) fn limit_quotes(&mut self, is_job_named: bool, earlier: &mut [QuotedOutput]) {
         let mut by_job = BTreeMap::<String, Vec<&mut QuotedOutput>>::new();
         for problem in &mut self.problems {
             let job = if is_job_named { String::new() } else { problem.object_name() };
             by_job.entry(job).or_default().extend(&mut problem.output);
         }
-        let rolled_back = self.answer.rolled_back.iter_mut().flat_map(|own| &mut own.output);
+        let rolled_back = self.answer.rolled_back.iter_mut().flat_map(|version| &mut version.output);
         by_job.entry(String::new()).or_default().extend(rolled_back);
         for quotes in by_job.into_values().chain([earlier.iter_mut().collect()]) {
             keep_best_lines(quotes, if is_job_named { MOST_LINES } else { SHORT_LINES });
@@ -27,7 +27,7 @@ impl DoctorReport {
 }
 
 impl Problem {
-    /// Takes the quotations, and suggests the stream that has the reason.
+    /// Stores the quotations, and suggests the stream that has the reason.
     pub(crate) fn quote(&mut self, quotes: Vec<QuotedOutput>, region: &str) {
         self.output = quotes;
         let namespace = self.namespace.as_deref().unwrap_or_default();

@@ -129,6 +129,7 @@ fn grouped<T, K: Eq + Hash>(items: impl Iterator<Item = T>, mut key_of: impl FnM
 impl<'p> IncidentView<'p> {
     /// Keeps only the first of the ended incidents that have the same problems, and of the same problems in each.
     pub fn fold_repeats(views: Vec<Self>) -> Vec<Self> {
+        // Each distinct key gets a number, because a set of numbers can itself be a key.
         let mut numbers: HashMap<RepeatKey<'p>, usize> = HashMap::default();
         let mut number_of = |problem: &'p Problem| {
             let next = numbers.len();
@@ -225,7 +226,7 @@ impl DoctorReport {
     }
 }
 
-/// A wait that is part of each deploy, such as that for a promotion, returns by design.
+/// Returns true for a fault. A wait that is part of each deploy, such as that for a promotion, returns by design.
 fn has_gone_wrong(problem: &Problem) -> bool {
     problem.links.is_fault || problem.is_outage() || problem.severity == ProblemSeverity::Error
 }

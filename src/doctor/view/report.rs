@@ -1,4 +1,4 @@
-//! The problems that somebody asked for, in the order in which to read them.
+//! The report of a diagnosis. It has the problems that somebody asked for, in the order in which to read them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -28,7 +28,7 @@ use crate::types::{Index, JobKey};
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct DoctorReport {
-    /// No problem can hide in missing or unreadable entries, or in missing tables.
+    /// True if no problem can hide in missing or unreadable entries, or in missing tables.
     pub complete: bool,
     /// What a printed state has left unchecked.
     #[doc(hidden)]
@@ -47,7 +47,7 @@ pub struct DoctorReport {
     pub(crate) stops: Vec<JobStop>,
     /// The jobs with repeated problems that somebody has since stopped, purged or scaled to 0.
     pub(crate) taken_down: BTreeSet<JobKey>,
-    /// Those of all problems, also of the ones that were removed since.
+    /// The incidents of all problems, including the problems that a filter has since removed.
     incidents: Vec<IncidentSummary>,
     evidence: CommandEvidence,
 }
@@ -64,10 +64,10 @@ pub struct SubjectAnswer {
     /// The one of `facts` that only says why Nomad stopped an allocation of a job that is healthy.
     #[serde(skip)]
     pub routine_fact: Option<String>,
-    /// The question has named a job.
+    /// True if the question has named a job.
     #[serde(skip)]
     pub(super) is_about_job: bool,
-    /// The facts show what the job waits for.
+    /// True if the facts show what the job waits for.
     #[serde(skip)]
     pub(super) do_facts_answer: bool,
     /// The state of the job that was asked about.
@@ -107,7 +107,7 @@ impl Serialize for DoctorReport {
 }
 
 impl DoctorReport {
-    /// `faults` are those of the audit. Suggested commands get `path`.
+    /// Builds a report of the problems and of the audit's `faults`. Its suggested commands name `path`.
     pub fn new(mut problems: Vec<Problem>, faults: &[Fault], at: Mark, complete: bool, path: &Path) -> Self {
         problems.extend(faults.iter().map(wrong_count::problem));
         assign_ids(&mut problems);
@@ -171,11 +171,11 @@ impl DoctorReport {
         }
     }
 
-    /// The open problems, or the resolved ones, by incident. Open incidents are ranked by loss.
+    /// Groups the open problems, or else the resolved ones, by incident. Open incidents are ranked by loss.
     pub fn incidents(&self, open: bool) -> Vec<Incident<'_>> {
         let mut members = by_incident(self.problems.iter().filter(|problem| problem.open == open));
         let mut incidents: Vec<_> =
-            self.incidents.iter().filter_map(|one| Some(one.with(members.remove(&*one.id)?))).collect();
+            self.incidents.iter().filter_map(|summary| Some(summary.with(members.remove(&*summary.id)?))).collect();
         incidents.extend(members.into_values().flatten().map(Incident::alone));
         self.drop_repeated_problems(&mut incidents);
         if !open {
@@ -184,7 +184,7 @@ impl DoctorReport {
         incidents
     }
 
-    /// Each incident once, with all its listed problems: the open incidents by rank, then the others by start.
+    /// Returns each incident with all its listed problems: the open incidents by rank, then the others by start.
     pub(crate) fn whole_incidents(&self) -> Vec<Incident<'_>> {
         let mut members = by_incident(self.problems.iter());
         let whole = self.incidents.iter().filter_map(|summary| {
@@ -192,12 +192,12 @@ impl DoctorReport {
             incident.problems.sort_by_key(|problem| !problem.open);
             Some(incident)
         });
-        let mut incidents: Vec<_> = whole.into_iter().collect();
+        let mut incidents: Vec<_> = whole.collect();
         self.drop_repeated_problems(&mut incidents);
         incidents
     }
 
-    /// The `incidents` of the JSON document: each that has a listed problem.
+    /// Returns the incidents that have a listed problem, for the key `incidents` of the JSON document.
     #[doc(hidden)]
     pub fn listed_incidents(&self) -> impl Serialize {
         #[derive(Serialize)]
@@ -219,10 +219,11 @@ impl DoctorReport {
         self.problems.iter().filter(self.distinct_filter())
     }
 
+    /// Returns a test that rejects the ended problem of a run if a problem of its parent continues it.
     fn distinct_filter(&self) -> impl Fn(&&Problem) -> bool {
         let of_parents = self.problems.iter().filter(|problem| problem.check == CheckId::RunsFailing.name());
         let by_start: BTreeMap<_, _> =
-            of_parents.map(|own| ((&own.namespace, &own.object, own.since.index), own)).collect();
+            of_parents.map(|parent| ((&parent.namespace, &parent.object, parent.since.index), parent)).collect();
         move |problem| {
             let Some(until) = problem.until else { return true };
             let [first, last] = [Index(0), until.index].map(|entry| (&problem.namespace, &problem.object, entry));

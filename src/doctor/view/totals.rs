@@ -19,7 +19,7 @@ impl ProblemTotals {
         self.errors + self.warnings
     }
 
-    /// `3 errors and 1 warning`; `None` if no problem is open.
+    /// Returns words such as `3 errors and 1 warning`, or `None` if no problem is open.
     pub fn open_words(self) -> Option<String> {
         let counts = [(self.errors, "error"), (self.warnings, "warning")].into_iter().filter(|(count, _)| *count > 0);
         (self.open() > 0).then(|| counts.map(|(count, noun)| counted(count, noun)).collect::<Vec<_>>().join(" and "))
@@ -32,7 +32,7 @@ impl ProblemTotals {
         Some(if self.incidents < self.open() { format!("{incidents} with {problems}") } else { problems })
     }
 
-    /// `2 earlier problems ended`; `None` if none did.
+    /// Returns words such as `2 earlier problems ended`, or `None` if none did.
     pub fn ended_words(self) -> Option<String> {
         (self.ended > 0).then(|| format!("{} ended", counted(self.ended, "earlier problem")))
     }
@@ -59,7 +59,7 @@ impl DoctorReport {
         }
     }
 
-    /// The sentence that follows the totals if the evidence is incomplete.
+    /// Returns the sentence that follows the totals if the evidence is incomplete.
     #[doc(hidden)]
     pub fn doubt_words(&self) -> Option<&str> {
         match &self.coverage {

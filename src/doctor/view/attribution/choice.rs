@@ -13,11 +13,39 @@ impl Problem {
     /// Returns what is known of the problem's cause. The first item is about its leading symptom, and always exists.
     #[doc(hidden)]
     pub fn attributions(&self) -> Vec<CauseAttribution<'_>> {
-        let never_worked =
-            self.never_worked.then_some(CauseFinding::NeverWorked { is_one_job: true, is_open: self.open });
-        let known = self.cause.as_ref().map(CauseFinding::Act).or(self.outside_log.map(CauseFinding::OutsideLog));
-        let finding = known.or(never_worked).unwrap_or(CauseFinding::Unknown);
-        let has_cause = |stage: &&ProblemStage| has_same_act(stage.cause.as_ref(), self.cause.as_ref());
+        let mut all = self.attributions_of_stages();
+        if let Some(exposure) = &self.exposed_by {
+            all.push(CauseAttribution::of(CauseFinding::Exposure(exposure)));
+        }
+        if let Some(room) = self.relevant_room() {
+            all.push(CauseAttribution::of(CauseFinding::Room(room)));
+        }
+        // Without a known cause, the first attribution already says that the job has never worked.
+        if self.never_worked && self.known_cause().is_some() {
+            all.push(CauseAttribution::of(self.never_worked_finding()));
+        }
+        if let Some(facts) = self.links.facts.as_deref()
+            && !facts.errors.is_empty()
+        {
+            all.push(CauseAttribution::of(CauseFinding::Errors(facts)));
+        }
+        if let Some(setting) = self.setting.as_deref() {
+            all.push(CauseAttribution::of(CauseFinding::Setting(setting)));
+        }
+        all
+    }
+
+    fn known_cause(&self) -> Option<CauseFinding<'_>> {
+        self.cause.as_ref().map(CauseFinding::Act).or(self.outside_log.map(CauseFinding::OutsideLog))
+    }
+
+    fn never_worked_finding(&self) -> CauseFinding<'_> {
+        CauseFinding::NeverWorked { is_one_job: true, is_open: self.open }
+    }
+
+    /// Returns the problem's own cause, then its second suspect, and then the other causes of its stages.
+    fn attributions_of_stages(&self) -> Vec<CauseAttribution<'_>> {
+        let shares_cause = |stage: &&ProblemStage| has_same_act(stage.cause.as_ref(), self.cause.as_ref());
         let leading = self.links.facts.as_ref().and_then(|facts| self.stages.get(*facts.described.first()?));
         // A vague stage, such as the first failure of a crash loop, says nothing new unless the text begins with it.
         let is_distinct = |stage: &&ProblemStage| {
@@ -25,26 +53,26 @@ impl Problem {
                 || Some(*stage) == leading
                 || CheckId::named(&stage.check).is_none_or(|check| !check.info().is_vague)
         };
-        let mut others: Vec<_> = self.stages.iter().filter(is_distinct).filter(|stage| !has_cause(stage)).collect();
-        let owner = leading.into_iter().chain(self.stages.iter().filter(is_distinct)).find(has_cause);
-        let stage = owner.filter(|_| !others.is_empty() && Some(finding) != never_worked);
-        let mut all = vec![self.attribution(finding, stage)];
-        let second_suspect = self.cause.as_ref().and_then(|cause| cause.alternative.as_deref());
-        all.extend(second_suspect.map(|suspect| self.attribution(CauseFinding::Act(suspect), stage)));
+        let explained = leading.into_iter().chain(self.stages.iter().filter(is_distinct)).find(shares_cause);
+        let mut other_stages: Vec<_> =
+            self.stages.iter().filter(is_distinct).filter(|stage| !shares_cause(stage)).collect();
+        let named_stage = if other_stages.is_empty() { None } else { explained };
+        let mut all = vec![match self.known_cause() {
+            Some(finding) => self.attribution(finding, named_stage),
+            None if self.never_worked => CauseAttribution::of(self.never_worked_finding()),
+            None => self.attribution(CauseFinding::Unknown, named_stage),
+        }];
+        if let Some(second_suspect) = self.cause.as_ref().and_then(|cause| cause.alternative.as_deref()) {
+            all.push(self.attribution(CauseFinding::Act(second_suspect), named_stage));
+        }
         // Of two stages with one cause, the one that still lasts says more.
-        others.sort_by_key(|stage| stage.until.is_some());
-        for stage in others {
+        other_stages.sort_by_key(|stage| stage.until.is_some());
+        for stage in other_stages {
             let Some(cause) = &stage.cause else { continue };
             if !all.iter().any(|known| has_same_act(known.act(), Some(cause))) {
                 all.push(self.attribution(CauseFinding::Act(cause), Some(stage)));
             }
         }
-        all.extend(self.exposed_by.as_ref().map(CauseFinding::Exposure).map(CauseAttribution::of));
-        all.extend(self.relevant_room().map(CauseFinding::Room).map(CauseAttribution::of));
-        all.extend(never_worked.filter(|_| known.is_some()).map(CauseAttribution::of));
-        let with_errors = self.links.facts.as_deref().filter(|facts| !facts.errors.is_empty());
-        all.extend(with_errors.map(CauseFinding::Errors).map(CauseAttribution::of));
-        all.extend(self.setting.as_deref().map(CauseFinding::Setting).map(CauseAttribution::of));
         all
     }
 
@@ -64,7 +92,7 @@ impl Problem {
         (is_crowded_out || self.placement.is_empty()).then_some(room)
     }
 
-    /// The causes and suspects of all stages, that of the leading symptom first.
+    /// Returns the causes and suspects of all stages, beginning with the leading symptom.
     pub(crate) fn all_causes(&self) -> impl Iterator<Item = &ProblemCause> {
         self.attributions().into_iter().filter_map(|attribution| attribution.act())
     }
@@ -79,22 +107,31 @@ impl<'p> Incident<'p> {
     /// of one object has the attributions of the problem that its text describes.
     #[doc(hidden)]
     pub fn attributions(&self) -> Vec<CauseAttribution<'p>> {
-        let has_cause = |problem: &&&Problem| {
-            self.cause.is_none() || problem.all_causes().any(|own| has_same_act(Some(own), self.cause))
-        };
-        let is_quoted = |id| self.brief.is_none_or(|brief| brief.quoted.as_ref() == Some(id));
-        let described = self.problems.iter().find(|problem| self.objects == 1 && is_quoted(&problem.id));
-        if let Some(problem) = described.filter(has_cause) {
+        if let Some(problem) = self.described_problem()
+            && (self.cause.is_none() || problem.all_causes().any(|cause| has_same_act(Some(cause), self.cause)))
+        {
             return problem.attributions();
         }
-        let first = self.problems.first();
+        let mut all = vec![CauseAttribution::of(self.shared_finding())];
+        let Some(first) = self.problems.first() else { return all };
         // The proven cause of a whole incident already says what took the room.
-        let room = first.and_then(|problem| problem.relevant_room());
-        let room = if self.cause.is_some_and(ProblemCause::is_proven) { None } else { room };
-        let setting = first.and_then(|problem| problem.setting.as_deref());
-        let setting = setting.filter(|own| self.problems.iter().all(|other| other.setting.as_deref() == Some(own)));
-        let background = room.map(CauseFinding::Room).into_iter().chain(setting.map(CauseFinding::Setting));
-        std::iter::once(self.shared_attribution()).chain(background.map(CauseAttribution::of)).collect()
+        if !self.cause.is_some_and(ProblemCause::is_proven)
+            && let Some(room) = first.relevant_room()
+        {
+            all.push(CauseAttribution::of(CauseFinding::Room(room)));
+        }
+        if let Some(setting) = first.setting.as_deref()
+            && self.problems.iter().all(|other| other.setting.as_deref() == Some(setting))
+        {
+            all.push(CauseAttribution::of(CauseFinding::Setting(setting)));
+        }
+        all
+    }
+
+    /// Returns the problem that the text describes, if the incident has only one object.
+    fn described_problem(&self) -> Option<&'p Problem> {
+        let is_quoted = |id| self.brief.is_none_or(|brief| brief.quoted.as_ref() == Some(id));
+        self.problems.iter().copied().find(|problem| self.objects == 1 && is_quoted(&problem.id))
     }
 
     /// A snapshot shows no operations, but it can show that one sender drained every node of the incident.
@@ -107,22 +144,22 @@ impl<'p> Incident<'p> {
         (first.accessor.is_some() && are_alike && others > 0).then_some(CauseFinding::ActsOfSender { first, others })
     }
 
-    fn shared_attribution(&self) -> CauseAttribution<'p> {
-        let all = |test: &dyn Fn(&Problem) -> bool| self.problems.iter().all(|problem| test(problem));
-        let system = self.problems.iter().find_map(|problem| problem.outside_log);
-        CauseAttribution::of(match (self.cause, system) {
-            (Some(cause), _) => CauseFinding::Act(cause),
-            _ if !all(&|problem| problem.cause.is_none()) => {
-                self.acts_of_one_sender().unwrap_or(CauseFinding::NotShared)
-            }
-            (_, Some(system)) if all(&|problem| problem.outside_log.is_none_or(|own| own == system)) => {
-                CauseFinding::OutsideLog(system)
-            }
-            (_, Some(_)) => CauseFinding::NotShared,
-            _ if all(&|problem| problem.never_worked) => {
-                CauseFinding::NeverWorked { is_one_job: self.objects <= 1, is_open: all(&|problem| problem.open) }
-            }
-            _ => CauseFinding::Unknown,
-        })
+    fn shared_finding(&self) -> CauseFinding<'p> {
+        if let Some(cause) = self.cause {
+            return CauseFinding::Act(cause);
+        }
+        if self.problems.iter().any(|problem| problem.cause.is_some()) {
+            return self.acts_of_one_sender().unwrap_or(CauseFinding::NotShared);
+        }
+        let mut systems = self.problems.iter().filter_map(|problem| problem.outside_log);
+        if let Some(system) = systems.next() {
+            let is_shared = systems.all(|other| other == system);
+            return if is_shared { CauseFinding::OutsideLog(system) } else { CauseFinding::NotShared };
+        }
+        if self.problems.iter().all(|problem| problem.never_worked) {
+            let is_open = self.problems.iter().all(|problem| problem.open);
+            return CauseFinding::NeverWorked { is_one_job: self.objects <= 1, is_open };
+        }
+        CauseFinding::Unknown
     }
 }

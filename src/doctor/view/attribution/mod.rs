@@ -43,8 +43,11 @@ enum CauseFinding<'p> {
         first: &'p ProblemCause,
         others: usize,
     },
+    /// An act only made the job start again, which exposed an older fault.
     Exposure(&'p Exposure),
+    /// Other jobs hold the capacity that the job needs.
     Room(&'p FreeRoom),
+    /// A setting explains Nomad's reaction to the problem.
     Setting(&'p WordedSetting),
     /// The outage has had several different errors.
     Errors(&'p ProblemFacts),
@@ -64,7 +67,7 @@ impl<'p> CauseAttribution<'p> {
         CauseAttribution { finding, stage: None, order: StageOrder::Unspecified }
     }
 
-    /// The act that the attribution names, whether it is proven or suspected.
+    /// Returns the act that the attribution names, whether it is proven or suspected.
     pub fn act(&self) -> Option<&'p ProblemCause> {
         if let CauseFinding::Act(cause) = self.finding { Some(cause) } else { None }
     }
@@ -116,7 +119,7 @@ impl<'p> CauseAttribution<'p> {
         is_the_symptom && cause.by.is_none() && cause.operation.is_none() && cause.index == problem.since.index
     }
 
-    /// Returns true if a heading that has printed the attributions `known` leaves something for this one to say.
+    /// Returns true if this attribution says something that none of the `known` ones has said.
     pub fn adds_to(&self, known: &[CauseAttribution<'_>]) -> bool {
         known.iter().all(|known| self.differs_from(known))
     }
@@ -124,17 +127,17 @@ impl<'p> CauseAttribution<'p> {
     fn differs_from(&self, known: &CauseAttribution<'_>) -> bool {
         match (self.finding, known.finding) {
             _ if self.stage.is_some() => self != known,
-            (CauseFinding::Act(own), CauseFinding::Act(known)) => {
+            (CauseFinding::Act(cause), CauseFinding::Act(known)) => {
                 // One entry can turn on two settings of one object.
-                own.identity() != known.identity()
-                    || (own.operation.is_none() && own.act != known.act)
-                    || own.basis != known.basis
-                    || (own.through.is_some() && own.text != known.text)
+                cause.identity() != known.identity()
+                    || (cause.operation.is_none() && cause.act != known.act)
+                    || cause.basis != known.basis
+                    || (cause.through.is_some() && cause.text != known.text)
             }
             (CauseFinding::Unknown, _)
             | (CauseFinding::Room(_), CauseFinding::Room(_))
             | (CauseFinding::NeverWorked { .. }, CauseFinding::NeverWorked { .. }) => false,
-            (own, known) => own != known,
+            (finding, known) => finding != known,
         }
     }
 }

@@ -60,12 +60,12 @@ impl PlainFact {
     }
 }
 
-/// `allocation 0a1b2c3d on birch`.
+/// Returns words such as `allocation 0a1b2c3d on birch`.
 fn alloc_words(job: &CheckedJob<'_>, alloc: &Alloc) -> String {
     format!("allocation {} on {}", short(&alloc.id), job.cluster.host_of(alloc))
 }
 
-/// ` at 11:09:21`, or nothing if the time is unknown.
+/// Returns words such as ` at 11:09:21`, or nothing if the time is unknown.
 fn timed(preposition: &str, at: Mark, now: Mark) -> String {
     at.time.map(|time| format!(" {preposition} {}", times::beside(time, now.time))).unwrap_or_default()
 }
@@ -99,7 +99,8 @@ fn last_stop<'e>(job: &CheckedJob<'e>) -> Option<PlainFact> {
     stops::explain(job, alloc, &(alloc_words(job, alloc.row) + &when))
 }
 
-/// Some versions of Nomad make a job wait for the failed allocation of a purged job that had the same ID.
+/// Describes the delay before Nomad replaces a failed allocation. Some versions of Nomad even make a job wait for the
+/// allocation of a purged job that had the same ID.
 fn delay(job: &CheckedJob<'_>) -> Option<PlainFact> {
     let cluster = job.cluster;
     job.unplaced_group()?;

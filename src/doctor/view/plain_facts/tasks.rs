@@ -14,16 +14,17 @@ use crate::doctor::types::excerpt::excerpt;
 use crate::entry::body::task_events::{AllocTasks, TaskState};
 use crate::types::Index;
 
-const MOST_TASKS: usize = 4;
+const MAX_TASKS: usize = 4;
 
 struct TaskFact {
-    /// `prestart task migrate`.
+    /// The role and the name, such as `prestart task migrate`.
     name: String,
     progress: TaskProgress,
     /// The time of the task's last start or end, by its client's clock.
     at: Mark,
     memory: TaskMemory,
     is_main: bool,
+    /// True if the task's progress is what its role leads one to expect.
     is_usual: bool,
 }
 
@@ -73,8 +74,8 @@ pub fn overview(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> Option<PlainFa
     if tasks.first()?.is_usual {
         return None;
     }
-    let mut clauses: Vec<_> = tasks.iter().take(MOST_TASKS).map(|task| task.words(job.cluster.now)).collect();
-    if let more @ 1.. = tasks.len().saturating_sub(MOST_TASKS) {
+    let mut clauses: Vec<_> = tasks.iter().take(MAX_TASKS).map(|task| task.words(job.cluster.now)).collect();
+    if let more @ 1.. = tasks.len().saturating_sub(MAX_TASKS) {
         clauses.push(format!("it has {}", counted(more, "more task")));
     }
     let mut text = format!("In {}, {}.", alloc_words(job, alloc.row), clauses.join("; "));

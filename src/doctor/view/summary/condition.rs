@@ -28,30 +28,27 @@ pub enum JobCondition {
 }
 
 impl HealthStatus {
-    /// The condition of the job in a report that has its problems. `None` if a problem could hide in missing evidence.
+    /// Returns the job's condition, or `None` if a problem could hide in missing evidence. `report` has its problems.
     pub(super) fn condition(&self, report: &DoctorReport) -> Option<JobCondition> {
-        let own = report.problems.iter().filter(|problem| problem.open && problem.is_of_job());
+        let open = report.problems.iter().filter(|problem| problem.open && problem.is_of_job());
         // A pipeline that polls the condition must go on waiting while a new version has time.
-        let own = own.filter(|problem| !problem.is_early_check_failure()).filter(|problem| {
+        let relevant = open.filter(|problem| !problem.is_early_check_failure()).filter(|problem| {
             problem.is_open_error() || !CheckId::named(&problem.check).is_some_and(CheckId::is_replacement)
         });
-        let (older, current): (Vec<_>, Vec<_>) = own.partition(|problem| self.may_repair(problem));
-        Some(match (self, current.into_iter().map(Problem::is_open_error).max()) {
-            (HealthStatus::Idle(idle), has_error)
-                if idle.reason != IdleReason::WithoutNodes || has_error != Some(true) =>
-            {
-                JobCondition::Idle
-            }
-            (_, Some(true)) => JobCondition::Error,
-            (_, Some(false)) => JobCondition::Warning,
+        let (older, current): (Vec<_>, Vec<_>) = relevant.partition(|problem| self.may_repair(problem));
+        let has_error = current.iter().any(|problem| problem.is_open_error());
+        Some(match self {
+            HealthStatus::Idle(idle) if idle.reason != IdleReason::WithoutNodes || !has_error => JobCondition::Idle,
+            _ if has_error => JobCondition::Error,
+            _ if !current.is_empty() => JobCondition::Warning,
             _ if !report.complete => return None,
-            (HealthStatus::Working(working), _) if !working.is_steady(report.at) => JobCondition::Warning,
-            (HealthStatus::Parent(_), _) if older.is_empty() => JobCondition::Healthy,
+            HealthStatus::Working(working) if !working.is_steady(report.at) => JobCondition::Warning,
+            HealthStatus::Parent(_) if older.is_empty() => JobCondition::Healthy,
             _ => self.condition_without_problems()?,
         })
     }
 
-    /// What the job's allocations, deployments and runs show now, whatever went wrong before.
+    /// Returns what the job's allocations, deployments and runs show now, whatever went wrong before.
     pub(super) fn condition_without_problems(&self) -> Option<JobCondition> {
         Some(match self {
             HealthStatus::Idle(_) => JobCondition::Idle,
@@ -73,7 +70,7 @@ impl HealthStatus {
         })
     }
 
-    /// Whether the problem is older than a version that has yet to show whether it works.
+    /// Returns true if the problem is older than a version that has yet to show whether it works.
     pub(crate) fn may_repair(&self, problem: &Problem) -> bool {
         match self {
             &HealthStatus::Deploying { version, submitted, .. } => {

@@ -35,8 +35,8 @@ pub(crate) struct StatusSummary {
 }
 
 impl StatusSummary {
-    /// `status` is `None` if the object has never been in the state. `None` if the subject has no status summary of its
-    /// own.
+    /// Returns `None` if there is nothing to say about such a subject. `status` is `None` if the object has never been
+    /// in the state.
     pub(crate) fn new(subject: Subject, status: Option<HealthStatus>) -> Option<Self> {
         let is_known = status.is_some() || matches!(subject, Subject::Job(_) | Subject::Node(..) | Subject::Token(..));
         let summary =
@@ -117,8 +117,12 @@ impl StatusSummary {
             (Some(problem), Some(HealthStatus::Parent(parent))) => {
                 report.answer.do_facts_answer |=
                     parent.revived.as_ref().is_some_and(|runs| problem.evidence.jobs.contains(&runs.example.id));
-                report.answer.facts.extend(parent.revival(report.clock()).map(|clause| capitalized(&clause) + "."));
-                report.answer.facts.extend(parent.outlook(self.scheduled, report.clock()));
+                if let Some(clause) = parent.revival(report.clock()) {
+                    report.answer.facts.push(capitalized(&clause) + ".");
+                }
+                if let Some(sentence) = parent.outlook(self.scheduled, report.clock()) {
+                    report.answer.facts.push(sentence);
+                }
             }
             (Some(_), Some(HealthStatus::Revived(run))) => {
                 report.answer.facts.push(format!("{} {}.", run.id, words::revival(run, report.clock())));
@@ -133,7 +137,7 @@ impl StatusSummary {
         }
     }
 
-    /// The end of the object's last outage or problem, if it is healthy now or an older ledger shows no problem.
+    /// Returns the end of the object's last outage or problem, if it is healthy now or an older ledger shows no problem.
     fn healthy_since(&self, report: &DoctorReport) -> Option<Mark> {
         let since = match self.status.as_ref()? {
             HealthStatus::Working(working) if working.is_steady(report.at) => working.since,
@@ -142,10 +146,10 @@ impl StatusSummary {
             HealthStatus::Unrecorded { since } => *since,
             _ => return None,
         };
-        let own = report.problems.iter().filter(|problem| match self.subject {
+        let problems = report.problems.iter().filter(|problem| match self.subject {
             Subject::Job(_) => problem.is_of_job(),
             _ => problem.object_kind == ProblemObject::Node,
         });
-        Some(own.filter_map(|problem| problem.until).fold(since, Mark::max_by_entry))
+        Some(problems.filter_map(|problem| problem.until).fold(since, Mark::max_by_entry))
     }
 }
