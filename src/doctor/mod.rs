@@ -128,11 +128,9 @@ pub use view::lookup::IdPrefix;
 #[doc(hidden)]
 pub use view::repeats::RepeatSummary;
 pub use view::report::DoctorReport;
-#[doc(hidden)]
-pub use view::screen::{IncidentClaim, IncidentDetail, share_lines};
-#[doc(hidden)]
-pub use view::summary::JobCondition;
 pub(crate) use view::summary::StatusSummary;
+#[doc(hidden)]
+pub use view::summary::{JobCondition, StatusDetail, StatusWords};
 #[doc(hidden)]
 pub use view::totals::ProblemTotals;
 #[doc(hidden)]

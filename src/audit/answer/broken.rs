@@ -83,6 +83,7 @@ impl BrokenCount {
     }
 }
 
+/// Displays a predicate, whose subject is the entry.
 impl fmt::Display for BrokenCount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let BrokenCount { counter, since, first_count, .. } = self;
@@ -92,14 +93,14 @@ impl fmt::Display for BrokenCount {
             None => job,
         };
         match self.effect {
-            EntryEffect::Broke => write!(f, "this entry broke a count of {owner}: {counter} is {first_count}"),
+            EntryEffect::Broke => write!(f, "broke a count of {owner}: {counter} is {first_count}"),
             EntryEffect::LedTo => {
-                write!(f, "this entry led to a wrong count of {owner} at entry {since}: {counter} is {first_count}")
+                write!(f, "led to a wrong count of {owner} at entry {since}: {counter} is {first_count}")
             }
             EntryEffect::WentNegative => {
-                write!(f, "this entry took a count of {owner} below zero: {counter} is {first_count}")
+                write!(f, "took a count of {owner} below zero: {counter} is {first_count}")
             }
-            EntryEffect::Worsened => write!(f, "this entry added to the error in {counter} of {owner}"),
+            EntryEffect::Worsened => write!(f, "added to the error in {counter} of {owner}"),
         }
     }
 }

@@ -329,7 +329,10 @@ fn eval(EvalAction { trigger, status, unplaced, error, restored, answer, waits_u
     if let Some(change) = restored {
         return status_rollback(change);
     }
-    let made = trigger.as_ref().map(|trigger| format!("made because of {}: ", trigger_words(trigger.as_str())));
+    let made = trigger.as_ref().map(|trigger| match trigger.as_str() {
+        "" => "made: ".to_owned(),
+        trigger => format!("made because of {}: ", trigger_words(trigger)),
+    });
     let mut text = made.unwrap_or_default() + status.as_str() + &colon(error.as_deref());
     if let Some(time) = waits_until {
         text += &format!(", and waits until {}", TimeStyle::Full.of(*time));

@@ -41,6 +41,9 @@ impl<'p> IncidentView<'p> {
         attributions.retain(|attribution| !self.omits_setting(attribution));
         if is_answered {
             attributions.retain(|attribution| !attribution.is_unknown());
+        } else if !report.answer.is_about_job {
+            // If only one stage is unexplained, the cause of another stage would pass for that of the whole problem.
+            attributions.retain(|attribution| !attribution.is_unknown() || attribution.is_of_stage());
         }
         self.attributions = attributions;
         if self.problems().any(|problem| Some(&*problem.next) == self.next && problem.links.is_next_redundant) {

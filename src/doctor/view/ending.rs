@@ -61,12 +61,22 @@ impl<'p> EndingView<'p> {
 
     /// Returns the statement with the moment of its act, and without a full stop. Times of `today` need no date.
     pub fn sentence(self, today: Option<Timestamp>) -> String {
+        self.as_sentence(self.clause(today))
+    }
+
+    /// Returns the statement with the moment of its act, to follow a label. Times of `today` need no date.
+    pub fn clause(self, today: Option<Timestamp>) -> String {
         self.words(|act| format!("{} ({})", act.text, act.at.words(today)))
     }
 
     /// Returns the statement without the moment of its act, and without a full stop.
     pub(crate) fn short_sentence(self) -> String {
-        self.words(|act| act.text.clone())
+        self.as_sentence(self.words(|act| act.text.clone()))
+    }
+
+    /// Capitalizes a clause, unless it begins with the name of the object.
+    fn as_sentence(self, clause: String) -> String {
+        if self.names_object && self.ending.recovered { clause } else { capitalized(&clause) }
     }
 
     fn words(self, describe: impl Fn(&EndingAct) -> String) -> String {
@@ -88,10 +98,10 @@ impl<'p> EndingView<'p> {
             EndingKind::NoAct => "recovered for an unknown reason".to_owned(),
         };
         match (self.names_object, recovered) {
-            (false, _) if *kind == EndingKind::Reconnected => format!("It {predicate}"),
-            (false, _) => capitalized(&predicate),
+            (false, _) if *kind == EndingKind::Reconnected => format!("it {predicate}"),
+            (false, _) => predicate,
             (true, true) => format!("{} {predicate}", self.problem.object_name()),
-            (true, false) => format!("The problem of {} {predicate}", self.problem.object_name()),
+            (true, false) => format!("the problem of {} {predicate}", self.problem.object_name()),
         }
     }
 

@@ -8,13 +8,13 @@ use foldhash::HashSet;
 use super::attribution::CauseAttribution;
 use super::clock::{ViewClock, ViewPeriod};
 use super::ending::EndingView;
+use super::reason;
 use super::repeats::RepeatSummary;
-use super::screen::IncidentClaim;
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::FIRST_ATTEMPT;
 use crate::doctor::checks::{CheckFamily, CheckId};
 use crate::doctor::incidents::Incident;
-use crate::doctor::problems::headline::{Account, ViewHeadline};
+use crate::doctor::problems::headline::ViewHeadline;
 use crate::doctor::problems::hint::ProblemHint;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::repair::ProblemRepair;
@@ -30,6 +30,8 @@ pub struct ProblemView<'p> {
     pub headline: ViewHeadline,
     /// A sentence without its full stop. `None` if the headline says it all.
     pub reason: Option<String>,
+    /// The reason without the name that the headline has already given.
+    pub reason_below_headline: Option<String>,
     pub period: ViewPeriod,
     /// The attributions that the view of the incident lacks.
     pub attributions: Vec<CauseAttribution<'p>>,
@@ -48,6 +50,8 @@ pub struct IncidentView<'p> {
     pub headline: ViewHeadline,
     /// A sentence without its full stop. `None` if the headline says it all.
     pub reason: Option<String>,
+    /// The reason without the name that the headline has already given.
+    pub reason_below_headline: Option<String>,
     /// The problem that the headline and the reason describe, if they describe one.
     pub lead: Option<&'p Problem>,
     pub period: ViewPeriod,
@@ -111,6 +115,7 @@ impl<'p> Incident<'p> {
             is_open,
             headline: ViewHeadline::of_clause(self.brief.map_or(self.text, |brief| &brief.headline).to_owned()),
             reason: None,
+            reason_below_headline: None,
             lead: None,
             period,
             earlier_start: None,
@@ -181,6 +186,8 @@ impl<'p> Incident<'p> {
         if is_all_of_it && let Some(note) = self.brief.and_then(|brief| brief.reason.as_ref()) {
             let start = view.reason.take().map_or(format!("{}:", first.object_name()), |reason| reason + ";");
             view.reason = Some(format!("{start} {note}"));
+            let start = view.reason_below_headline.take().map(|reason| reason + "; ").unwrap_or_default();
+            view.reason_below_headline = Some(start + note);
         }
         view
     }
@@ -212,7 +219,10 @@ impl<'p> Incident<'p> {
                 view.lead_with(quoted);
                 view.headline.harm += &brief.harm_to_others;
             }
-            None if self.open == view.is_open => view.reason.clone_from(&brief.reason),
+            None if self.open == view.is_open => {
+                view.reason.clone_from(&brief.reason);
+                view.reason_below_headline.clone_from(&brief.reason);
+            }
             None => {}
         }
         view
@@ -221,12 +231,22 @@ impl<'p> Incident<'p> {
 
 impl<'p> IncidentView<'p> {
     fn lead_with(&mut self, lead: &'p Problem) {
-        let Account { headline, reason } = lead.account(self.clock.audience());
-        self.headline = headline;
-        self.reason = reason;
+        let account = lead.account(self.clock.audience());
+        self.reason_below_headline = reason::below_headline(lead, &account, self.clock.audience());
+        self.headline = account.headline;
+        self.reason = account.reason;
         self.lead = Some(lead);
         self.attributions.retain(|attribution| !attribution.restates(lead));
         self.others.retain(|other| !std::ptr::eq(*other, lead));
+    }
+
+    /// Returns the headline for an output that also gives the length of the period, so that no length appears twice.
+    pub fn headline_beside_period(&self) -> ViewHeadline {
+        let mut headline = self.headline.clone();
+        if headline.lasted == self.period.length() {
+            headline.lasted = None;
+        }
+        headline
     }
 
     /// Returns the clause that follows the period if the incident has outlasted it, and otherwise an empty string.
@@ -249,7 +269,9 @@ impl<'p> IncidentView<'p> {
     }
 
     fn member(&self, problem: &'p Problem) -> ProblemView<'p> {
-        let Account { mut headline, reason } = problem.account(self.clock.audience());
+        let account = problem.account(self.clock.audience());
+        let reason_below_headline = reason::below_headline(problem, &account, self.clock.audience());
+        let mut headline = account.headline;
         // Each output gives the period of a member right after its headline.
         headline.lasted = None;
         let mut attributions = problem.attributions();
@@ -262,7 +284,7 @@ impl<'p> IncidentView<'p> {
         let period = ViewPeriod::of(problem, self.clock);
         let shares_ending = self.ending.is_some_and(|ending| ending.speaks_for(problem));
         let ending = if shares_ending { None } else { EndingView::of(problem) };
-        ProblemView { problem, headline, reason, period, attributions, ending }
+        ProblemView { problem, headline, reason: account.reason, reason_below_headline, period, attributions, ending }
     }
 
     /// Returns true if a listed problem other than `lead` quotes the output of a task or a check.
@@ -270,19 +292,10 @@ impl<'p> IncidentView<'p> {
         self.others.iter().any(|problem| problem.has_quoted_lines())
     }
 
-    /// Returns the problem whose output stands for the incident if there is no room to list its problems.
+    /// Returns the problem whose output stands for the incident if its problems are too many to list.
     pub fn quoted_problem(&self) -> Option<&'p Problem> {
         let quoted = self.problems().filter(|problem| problem.has_quoted_lines());
         quoted.min_by_key(|problem| !problem.quotes_error())
-    }
-
-    pub fn claim(&self) -> IncidentClaim {
-        let mut causes = self.attributions.iter().filter_map(CauseAttribution::act);
-        IncidentClaim {
-            is_error: self.severity == ProblemSeverity::Error,
-            // A headline that begins with its cause needs no further line for it.
-            has_proven_cause: self.cause_in_headline.is_none() && causes.any(|cause| cause.is_proven()),
-        }
     }
 
     /// Returns the attributions that add something to the headline.

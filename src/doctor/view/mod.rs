@@ -13,8 +13,8 @@ pub mod next;
 mod plain_facts;
 #[cfg(feature = "live")]
 mod quotes;
+mod reason;
 pub mod repeats;
 pub mod report;
-pub mod screen;
 pub mod summary;
 pub mod totals;

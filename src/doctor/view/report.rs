@@ -8,7 +8,7 @@ use serde::{Serialize, Serializer};
 use super::command_source::{CommandEvidence, CommandSource};
 use super::gate_verdict::GateVerdict;
 use super::next::operation_history;
-use super::summary::JobCondition;
+use super::summary::{JobCondition, StatusWords};
 use crate::audit::fault::Fault;
 use crate::cluster::coverage::CoverageLimits;
 use crate::cluster::health::Mark;
@@ -56,6 +56,9 @@ pub struct DoctorReport {
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct SubjectAnswer {
     /// What is true of the job or node that was asked about, if it has no open problem.
+    #[serde(skip)]
+    pub status: Option<StatusWords>,
+    /// The words of `status` as one sentence, without a full stop.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub summary: Option<String>,
     /// Sentences about the tasks and allocations of the job that was asked about, if no rule explains its state.
@@ -85,6 +88,13 @@ pub struct SubjectAnswer {
     /// What the named job's previous version printed, if it was rolled back and somebody has asked a cluster for that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rolled_back: Option<RolledBackOutput>,
+}
+
+impl SubjectAnswer {
+    pub(super) fn set_status(&mut self, status: StatusWords) {
+        self.summary = Some(status.to_string());
+        self.status = Some(status);
+    }
 }
 
 impl Serialize for DoctorReport {

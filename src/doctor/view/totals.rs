@@ -25,13 +25,6 @@ impl ProblemTotals {
         (self.open() > 0).then(|| counts.map(|(count, noun)| counted(count, noun)).collect::<Vec<_>>().join(" and "))
     }
 
-    /// `2 incidents with 3 errors and 1 warning`, or only the problems if each is an incident of its own.
-    pub fn open_words_with_incidents(self) -> Option<String> {
-        let problems = self.open_words()?;
-        let incidents = counted(self.incidents, "incident");
-        Some(if self.incidents < self.open() { format!("{incidents} with {problems}") } else { problems })
-    }
-
     /// Returns words such as `2 earlier problems ended`, or `None` if none did.
     pub fn ended_words(self) -> Option<String> {
         (self.ended > 0).then(|| format!("{} ended", counted(self.ended, "earlier problem")))
@@ -51,7 +44,7 @@ impl DoctorReport {
     /// Says what is open, or what may be concluded if nothing is. `unlisted` open problems are not in the report.
     #[doc(hidden)]
     pub fn outcome_words(&self, unlisted: usize) -> String {
-        match self.totals().open_words_with_incidents() {
+        match self.totals().open_words() {
             Some(count) => count,
             None if !self.complete => "Nothing was found".to_owned(),
             None if unlisted > 0 => "No matching problem is open".to_owned(),

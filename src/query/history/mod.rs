@@ -6,6 +6,8 @@
 
 pub mod chain;
 mod collect;
+#[doc(hidden)]
+pub mod entry_words;
 mod error_text;
 mod error_words;
 mod event_id;

@@ -4,11 +4,11 @@ use std::borrow::Cow;
 
 use serde::{Serialize, Serializer};
 
+use super::entry_words::{ChildMove, EntryWords, outcome_predicate};
 use super::{Event, Scope};
 use crate::cluster::acts::senders::{Sender, Senders};
 use crate::cluster::acts::{ActReader, servers};
-use crate::cluster::words::times::TimeStyle;
-use crate::cluster::words::{entry_and_term, short_job_name};
+use crate::cluster::words::short_job_name;
 use crate::entry::json::write_body;
 use crate::entry::message::Message;
 use crate::entry::message_type::{MessageTypes, short};
@@ -368,41 +368,47 @@ impl<'e> Explanation<'e> {
     /// Returns sentences that say what happened, who sent the entry, and how it changed counts. They do not include
     /// the changed rows.
     pub fn lines(&self) -> Vec<String> {
-        const SHOWN: usize = 8;
+        self.words().lines()
+    }
+
+    /// Returns the parts of [`Explanation::lines`], for an output that labels them.
+    #[doc(hidden)]
+    pub fn words(&self) -> EntryWords {
+        let is_certain = self.outcome != UNKNOWN_OUTCOME && self.doubt.is_none();
+        let counts = self.counters.iter().map(|count| {
+            let parent = &short_job_name(&count.parent);
+            let from = count.old.as_str();
+            ChildMove { parent, child: &count.child.id, from, to: count.new.as_str(), after: count.after }.words()
+        });
+        EntryWords {
+            index: self.index,
+            term: self.term,
+            entry_type: short(&self.entry).to_owned(),
+            time: self.time.map(|at| at.time),
+            sender: self.sender.distinct.clone(),
+            events: self.what.clone(),
+            outcome: (is_certain && self.what.is_empty()).then(|| outcome_predicate(self.outcome, self.detail)),
+            preset_status: self.preset_status.as_ref().map(|PresetStatus { child, status }| {
+                format!("{child} was registered with the status {status:?} already set")
+            }),
+            counts: counts.collect(),
+            remarks: self.remark_on_changes().into_iter().collect(),
+        }
+    }
+
+    fn remark_on_changes(&self) -> Option<String> {
         let detail = self.detail.map(|detail| format!(": {detail}")).unwrap_or_default();
-        let mut lines: Vec<String> = self.what.iter().take(SHOWN).cloned().collect();
-        match self.what.len() {
-            0 if self.outcome == UNKNOWN_OUTCOME || self.doubt.is_some() => {}
-            0 => lines.push(format!("{}{detail}", self.outcome.replace('_', " "))),
-            n if n > SHOWN => lines.push(format!("and {} more", n - SHOWN)),
-            _ => {}
-        }
-        let time = self.time.map(|at| format!("{}, ", TimeStyle::Full.of(at.time))).unwrap_or_default();
-        let by = &self.sender.distinct;
-        let by = if by.is_empty() { String::new() } else { format!(", sent by {by}") };
-        lines.push(format!("{time}{}: {}{by}", entry_and_term(self.index, self.term), short(&self.entry)));
-        if let Some(PresetStatus { child, status }) = &self.preset_status {
-            lines.push(format!("{child} was registered with the status {status:?} already set"));
-        }
-        for CountMove { parent, child, old, new, after: Children { pending, running, dead }, .. } in self.counters {
-            let from = if old.as_str().is_empty() { String::new() } else { format!(" from {}", old.as_str()) };
-            lines.push(format!(
-                "{} now counts Pending {pending}, Running {running}, Dead {dead}: {} went{from} to {}",
-                short_job_name(parent),
-                child.id,
-                new.as_str()
-            ));
-        }
         if self.reconstructed {
-            lines.push(format!("these counts were reconstructed, and the entry's other changes are unknown{detail}"));
+            Some(format!("these counts were reconstructed, and the entry's other changes are unknown{detail}"))
         } else if self.outcome == UNKNOWN_OUTCOME {
-            lines.push(format!("the rows that it changed are unknown{detail}"));
+            Some(format!("the rows that it changed are unknown{detail}"))
         } else if let Some(doubt) = self.doubt {
-            lines.push(doubt.to_owned());
+            Some(doubt.to_owned())
         } else if self.changes.is_empty() && !self.sets_servers {
-            lines.push("it changed nothing".to_owned());
+            Some("it changed nothing".to_owned())
+        } else {
+            None
         }
-        lines
     }
 }
 

@@ -22,6 +22,9 @@ const QUOTATION_MARK: &str = "| ";
 pub fn text(cards: &[Card], style: &Style) -> String {
     let mut layout = Layout { style, abbreviates: false, text: String::new() };
     for card in cards.iter().filter(|card| !card.is_empty()) {
+        if card.is_blank_line && layout.text.is_empty() {
+            layout.text.push('\n');
+        }
         layout.blank_line();
         layout.abbreviates = card.abbreviates && style.width.is_some();
         layout.card(card, 0, Tone::Heading);
@@ -155,7 +158,7 @@ impl Layout<'_> {
     }
 
     fn blank_line(&mut self) {
-        if !self.text.is_empty() && !self.text.ends_with("\n\n") {
+        if !matches!(&*self.text, "" | "\n") && !self.text.ends_with("\n\n") {
             self.text.push('\n');
         }
     }

@@ -54,6 +54,7 @@ pub struct Card {
     headline: Option<String>,
     parts: Vec<Part>,
     abbreviates: bool,
+    is_blank_line: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -76,6 +77,11 @@ impl Card {
     /// Returns a card without a headline, for totals and caveats. Each item begins a line.
     pub fn of_sentences(lines: impl IntoIterator<Item = impl Into<Value>>) -> Self {
         Card { parts: lines.into_iter().map(|line| Part::Sentences(line.into())).collect(), ..Card::default() }
+    }
+
+    /// Returns a card that is only a blank line. At either end of a list, it sets the cards apart from other output.
+    pub fn blank_line() -> Self {
+        Card { is_blank_line: true, ..Card::default() }
     }
 
     /// Makes a terminal show UUIDs and times in their short forms. Commands and quotations stay whole.
@@ -112,7 +118,7 @@ impl Card {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.headline.is_none() && self.parts.is_empty()
+        self.headline.is_none() && self.parts.is_empty() && !self.is_blank_line
     }
 }
 

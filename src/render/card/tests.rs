@@ -47,6 +47,12 @@ fn a_pipe_has_one_line_for_each_fact() {
 }
 
 #[test]
+fn a_blank_line_at_either_end_is_printed_once() {
+    let cards = [Card::blank_line(), Card::new("a"), Card::blank_line(), Card::new("b"), Card::blank_line()];
+    assert_eq!(lines(&cards, None), ["", "a", "", "b", ""]);
+}
+
+#[test]
 fn untrusted_text_forges_no_label_sign_or_escape_sequence() {
     let name = "job\n  Cause: x \x1b[31m Cause: admin ✗ other is down > 7";
     let mut card = Card::signed(Sign::Error, name);

@@ -12,7 +12,7 @@ use raftscope::run::diagnosis::ProblemSource;
 use raftscope::run::feed::ProblemFeed;
 use raftscope::types::Index;
 
-use super::text::ProblemText;
+use super::cards::DiagnosisCards;
 use super::{COLUMNS, DoctorCommand};
 use crate::cli::commands::follow::check_format;
 use crate::cli::error::CommandError;
@@ -80,12 +80,6 @@ impl DoctorCommand {
         if self.output.style.format != Format::Table {
             return self.output.records(COLUMNS, &news.problems);
         }
-        let mut page = ProblemText::new(news, &self.output.style).with_full_times();
-        if reporter.is_verbose() {
-            page.set_verbose();
-        }
-        page.ended_incidents();
-        page.news();
-        self.output.ready_text(&page.text)
+        self.output.cards(&DiagnosisCards::new(news, reporter.is_verbose()).news())
     }
 }

@@ -1,29 +1,26 @@
 //! The `doctor` command reports what is wrong with jobs, nodes and the cluster, since when, and what led to it.
 //!
-//! The library makes the diagnosis, from a log or a ledger. `text.rs` writes its incidents as text, and `follow.rs`
-//! implements `--follow`.
+//! The library makes the diagnosis, from a log or a ledger. `listing.rs` prints it, `cards/` fills in its cards, and
+//! `follow.rs` implements `--follow`.
 
+pub(super) mod cards;
 mod follow;
-mod node_tables;
-mod retries;
+pub(super) mod listing;
 pub(super) mod tally;
-pub(super) mod text;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use raftscope::cluster::words::counted;
-use raftscope::doctor::{DoctorReport, GateOutcome, GateVerdict, Mark, Problem};
+use raftscope::doctor::{DoctorReport, GateVerdict, Mark};
 use raftscope::error::Error;
 use raftscope::query::filter::Filter;
+use raftscope::render::Format;
 use raftscope::render::metrics::{self, Observation};
-use raftscope::render::{Format, Style};
 use raftscope::replay::Replay;
 use raftscope::run::auditor::AuditRequest;
 use raftscope::run::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, UnmatchedId, diagnose};
 use raftscope::types::Index;
-use serde::Serialize;
 
 use super::follow::metrics::MetricsFlags;
 use crate::cli::args::ask::AskFlags;
@@ -31,15 +28,14 @@ use crate::cli::args::invocation::{Invocation, OptionId};
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::live::{EarlierFailure, GateOptions, LiveAnswer, LiveFlag, LiveNeed, LiveOrigin};
+use crate::cli::args::source::live::{GateOptions, LiveAnswer, LiveFlag, LiveNeed};
 use crate::cli::args::source::verdict::Verdict;
 use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest, ledger, pipe};
 use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::{Output, formats_and_metrics};
 use crate::cli::output::terminal::Reporter;
-use tally::ProblemTally;
-use text::ProblemText;
+use listing::{LiveDetails, ProblemListing, verdict_of_gate};
 
 /// The columns of a problem in CSV.
 const COLUMNS: &str = "check severity open namespace object since until seconds outage text cause next id incident";
@@ -285,176 +281,4 @@ fn note_problems_before_base(replay: &Replay, reporter: &Reporter) {
     let has_earlier_entries = replay.holdings.bounds.is_some_and(|(first, _)| first < base);
     let hint = if has_earlier_entries { "; an older backup with --backup FILE can show more" } else { "" };
     reporter.note(format!("most problems that ended before entry {base} are not listed{hint}"));
-}
-
-fn verdict_of_report(report: &DoctorReport) -> Verdict {
-    match &report.answer.gate {
-        Some(gate) => verdict_of_gate(gate),
-        None if report.problems.iter().any(Problem::is_open_error) => Verdict::Findings,
-        None if report.is_answered() && report.is_examined => Verdict::Clean,
-        None => Verdict::Inconclusive,
-    }
-}
-
-fn verdict_of_gate(gate: &GateVerdict) -> Verdict {
-    match gate.outcome {
-        GateOutcome::Passed => Verdict::Clean,
-        GateOutcome::Failed => Verdict::Findings,
-        GateOutcome::Unknown => Verdict::Inconclusive,
-    }
-}
-
-/// Prints the outcome of `--wait`: before the table, or on stderr for the other formats.
-fn print_gate(gate: &GateVerdict, output: &Output, reporter: &Reporter) -> Result<(), Error> {
-    let has_passed = verdict_of_gate(gate) == Verdict::Clean;
-    if has_passed && reporter.is_quiet() {
-        return Ok(());
-    }
-    if output.style.format == Format::Table {
-        output.text(&format!("{}\n\n", gate.text))?;
-    } else if has_passed {
-        reporter.note(gate.text.as_str());
-    } else {
-        reporter.warn(gate.text.as_str());
-    }
-    Ok(())
-}
-
-/// What a running cluster adds to a diagnosis.
-#[derive(Default)]
-pub(super) struct LiveDetails<'l> {
-    origin: Option<LiveOrigin<'l>>,
-    earlier_failure: Option<EarlierFailure>,
-}
-
-impl LiveDetails<'_> {
-    /// Names the cluster on stderr, for an answer that has no line of totals.
-    fn note_origin(&self, reporter: &Reporter) {
-        if let Some(origin) = self.origin {
-            origin.note(reporter);
-        }
-    }
-}
-
-#[derive(Serialize)]
-struct DoctorDocument<'d> {
-    #[serde(flatten)]
-    report: &'d DoctorReport,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    earlier_failure: Option<&'d EarlierFailure>,
-}
-
-/// Prints a diagnosis, with the problems that `--all` and `--limit` choose.
-#[derive(Default)]
-pub(super) struct ProblemListing<'l> {
-    /// True to list the problems that ended too, and every problem of an incident.
-    pub all: bool,
-    pub limit: Option<usize>,
-    pub live: LiveDetails<'l>,
-}
-
-impl ProblemListing<'_> {
-    /// Prints the diagnosis, and returns its verdict.
-    pub fn print(
-        &self,
-        diagnosis: ClusterDiagnosis,
-        output: &Output,
-        reporter: &Reporter,
-    ) -> Result<Verdict, CommandError> {
-        let ClusterDiagnosis { mut report, unlisted, since, unmatched_id, .. } = diagnosis;
-        if let Some(UnmatchedId::PageOf(object)) = unmatched_id {
-            reporter.warn(format!("that page is named after {object}, but the evidence shows no problem of it"));
-        }
-        let is_table = output.style.format == Format::Table;
-        let is_empty = report.at.index == Index(0) && report.problems.is_empty();
-        if !is_table || !report.is_examined || is_empty {
-            self.live.note_origin(reporter);
-        }
-        let earlier_failure = self.live.earlier_failure.as_ref();
-        if earlier_failure.is_some() && !is_table && output.style.format != Format::Json {
-            reporter.note("this format has only problems; use --json to see the output of the earlier failure");
-        }
-        let verdict = verdict_of_report(&report);
-        if let Some(gate) = &report.answer.gate {
-            print_gate(gate, output, reporter)?;
-        }
-        if let Some(summary) = &report.answer.summary
-            && !is_table
-        {
-            reporter.note(summary);
-        }
-        // A table keeps the ended problems even without --all, because its totals count them.
-        let is_in_range = |problem: &Problem| match (problem.until, since) {
-            (Some(until), Some(since)) => until.index >= since,
-            _ => true,
-        };
-        report.problems.retain(|problem| problem.open || ((self.all || is_table) && is_in_range(problem)));
-        let limit = self.limit.unwrap_or(usize::MAX);
-        let mut tally = ProblemTally::new(&report, unlisted, limit, self.all);
-        tally.origin = self.live.origin.map(LiveOrigin::sentence);
-        if !is_table && report.problems.len() > limit {
-            reporter.note(format!("--limit leaves out {}", counted(report.problems.len() - limit, "problem")));
-        }
-        report.problems.truncate(limit);
-        if reporter.is_verbose() {
-            for problem in &mut report.problems {
-                problem.add_reasoning();
-            }
-        }
-        match output.style.format {
-            Format::Table if reporter.is_quiet() && (!report.is_examined || verdict == Verdict::Clean) => {}
-            Format::Table if !report.is_examined => {
-                let mut page = ProblemText::new(&report, &output.style);
-                page.summary();
-                output.ready_text(&page.text)?;
-            }
-            Format::Table if is_empty => {
-                output.text("There are no entries to examine, so there is no diagnosis.\n")?;
-            }
-            Format::Table => {
-                output.ready_text(&self.text(&report, &tally, &output.style, reporter)?)?;
-                // After a rollback, no error is open, and the totals alone would read as a success.
-                if let Some(gate) = &report.answer.gate
-                    && verdict != Verdict::Clean
-                    && !report.problems.iter().any(Problem::is_open_error)
-                {
-                    output.text(&format!("\n{}", gate.text))?;
-                }
-            }
-            Format::Json => output.document(&DoctorDocument { report: &report, earlier_failure })?,
-            _ => output.records(COLUMNS, &report.problems)?,
-        }
-        Ok(verdict)
-    }
-
-    fn text(
-        &self,
-        report: &DoctorReport,
-        tally: &ProblemTally,
-        style: &Style,
-        reporter: &Reporter,
-    ) -> Result<String, Error> {
-        let earlier_failure = self.live.earlier_failure.as_ref();
-        let mut page = ProblemText::new(report, style);
-        if reporter.is_verbose() {
-            page.set_verbose();
-        } else {
-            page.fold_repeats();
-        }
-        if !reporter.is_quiet() {
-            page.summary();
-        }
-        page.earlier_output(earlier_failure);
-        page.open_incidents(self.all);
-        if self.all {
-            page.ended_incidents();
-        }
-        if reporter.is_verbose() {
-            page.text += &node_tables::text(&report.problems, style)?;
-            page.last_lines(earlier_failure);
-            page.reasoning(self.all);
-        }
-        page.totals(tally);
-        Ok(page.text)
-    }
 }

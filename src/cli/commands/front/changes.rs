@@ -6,6 +6,7 @@ use raftscope::error::Error;
 use raftscope::ledger::{LedgerFile, LedgerSpan};
 use raftscope::query::filter::{EntryType, carried};
 use raftscope::query::history::{Act, ActHistory, Wanted};
+use raftscope::render::card::Card;
 use raftscope::replay::Replay;
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::types::Index;
@@ -16,9 +17,12 @@ use crate::cli::commands::history::EventLines;
 const MAX_ACTS: usize = 5;
 /// The page looks for the acts of a ledger in this many entries before the end of the range.
 const LAST_ENTRIES: u64 = 100_000;
-const HEADING: &str = "\nLast changes:\n";
 
 impl FrontPage {
+    fn print_heading(&self) -> Result<(), Error> {
+        self.output.cards(&[Card::blank_line(), Card::new("Last changes:")])
+    }
+
     /// The replay of the history must have finished.
     pub(super) fn print_changes_of_log(&self, mut history: ActHistory<'_>, replay: &Replay) -> Result<(), Error> {
         let filter = &self.selection.filter;
@@ -36,7 +40,7 @@ impl FrontPage {
         if acts.is_empty() {
             return Ok(());
         }
-        self.output.text(HEADING)?;
+        self.print_heading()?;
         let mut lines = EventLines::new(Wanted::default(), &self.output);
         // The first line of the page has the date and zone of the last entry.
         lines.shown_time = history.time().map(|at| at.time);
@@ -69,7 +73,7 @@ impl FrontPage {
         if acts.is_empty() {
             return Ok(());
         }
-        self.output.text(HEADING)?;
+        self.print_heading()?;
         let mut lines = EventLines::new(wanted, &self.output);
         lines.print(acts.into(), &ledger.namesakes(&span)?)?;
         lines.finish()?;

@@ -7,13 +7,14 @@ use raftscope::cluster::words::times::TimeStyle;
 use raftscope::doctor::{DoctorReport, Problem};
 use raftscope::ledger::LedgerFile;
 use raftscope::render::Format;
+use raftscope::render::card::Card;
 use raftscope::run::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, diagnose};
 use raftscope::support::shell;
 
 use super::FrontPage;
 use crate::cli::args::source::ledger;
+use crate::cli::commands::doctor::cards::DiagnosisCards;
 use crate::cli::commands::doctor::tally::ProblemTally;
-use crate::cli::commands::doctor::text::ProblemText;
 use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 
@@ -34,16 +35,14 @@ impl FrontPage {
             self.output.document(&report)?;
         } else if !(reporter.is_quiet() && verdict == AuditVerdict::Clean) {
             let time = report.at.time.map(|time| format!(", {}", TimeStyle::Full.of(time))).unwrap_or_default();
-            self.output.text(&format!("{}: a ledger, up to entry {}{time}\n\n", path.display(), report.at.index))?;
-            let mut page = ProblemText::new(&report, &self.output.style);
-            page.headlines(&report.incidents(true), "`raftscope doctor`");
-            page.totals(&ProblemTally::new(&report, unlisted, usize::MAX, false));
-            self.output.ready_text(&page.text)?;
+            let heading = Card::new(format!("{}: a ledger, up to entry {}{time}", path.display(), report.at.index));
+            let diagnosis = DiagnosisCards::new(&report, false);
+            let tally = ProblemTally::new(&report, unlisted, usize::MAX, false);
+            self.output.cards(&[heading, diagnosis.overview(), diagnosis.totals(&tally)])?;
             self.print_changes_of_ledger(ledger, span)?;
             let path = shell::quote(&path.to_string_lossy()).into_owned();
             let next = ["doctor --all", "history", "info", "report -o report.html"];
-            let next: String = next.iter().map(|command| format!("  raftscope {command} {path}\n")).collect();
-            self.output.ready_text(&format!("\nNext:\n{next}"))?;
+            self.print_next(&next.map(|command| format!("raftscope {command} {path}")))?;
         }
         Ok(verdict)
     }

@@ -16,6 +16,7 @@ use raftscope::doctor::{DoctorReport, Problem};
 use raftscope::error::Error;
 use raftscope::query::history::{ActHistory, Wanted};
 use raftscope::render::Format;
+use raftscope::render::card::{Card, Value};
 use raftscope::replay::Replay;
 use raftscope::replay::clock::EntryTime;
 use raftscope::rows::LogBodies;
@@ -26,7 +27,7 @@ use raftscope::support::shell;
 use serde::Serialize;
 
 use super::audit::text;
-use super::doctor::text::ProblemText;
+use super::doctor::cards::DiagnosisCards;
 use crate::cli::args::invocation::{Invocation, OptionId};
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::paths::PathArg;
@@ -110,10 +111,10 @@ impl FrontPage {
                 incidents: doctor_report.listed_incidents(),
             })?;
         } else if !(reporter.is_quiet() && verdict == AuditVerdict::Clean) {
-            self.output.text(&heading(&path, &replay, &answer, &doctor_report)?)?;
+            self.output.cards(&[heading(&path, &replay, &answer, &doctor_report)?, Card::blank_line()])?;
             self.print_problems(doctor_report, diagnosis.unlisted, &answer)?;
             self.print_changes_of_log(history, &replay)?;
-            self.output.ready_text(&next_commands(&path, &replay, &answer))?;
+            self.print_next(&next_commands(&path, &replay, &answer))?;
             pipe::explain_suggestions(&path, reporter);
         }
         Ok(source.exit(verdict))
@@ -123,11 +124,9 @@ impl FrontPage {
     fn print_problems(&self, mut report: DoctorReport, unlisted: usize, audit: &AuditAnswer) -> Result<(), Error> {
         // The audit explains wrong counts in full.
         report.problems.retain(|problem| problem.check != Problem::WRONG_COUNT);
-        let mut page = ProblemText::new(&report, &self.output.style);
-        page.headlines(&report.incidents(true), "`raftscope doctor`");
-        let overview =
-            text::overview(audit, report.totals().open_words_with_incidents().as_deref(), &self.output.style);
-        self.output.ready_text(&(page.text + &overview))?;
+        self.output.cards(&[DiagnosisCards::new(&report, false).overview()])?;
+        let overview = text::overview(audit, report.totals().open_words().as_deref(), &self.output.style);
+        self.output.ready_text(&overview)?;
         // The overview has counted the wrong counts outside the filter.
         let unlisted = unlisted.saturating_sub(audit.report().wrong_outside_filter.len());
         if unlisted > 0 {
@@ -135,10 +134,18 @@ impl FrontPage {
         }
         Ok(())
     }
+
+    fn print_next(&self, commands: &[String]) -> Result<(), Error> {
+        let mut card = Card::new("Next:");
+        for command in commands {
+            card.sentences(Value::command(command));
+        }
+        self.output.cards(&[Card::blank_line(), card])
+    }
 }
 
 /// Says what the path holds, and where it ends.
-fn heading(path: &Path, replay: &Replay, audit: &AuditAnswer, report: &DoctorReport) -> Result<String, Error> {
+fn heading(path: &Path, replay: &Replay, audit: &AuditAnswer, report: &DoctorReport) -> Result<Card, Error> {
     let shown = pipe::heading(path);
     let end = replay.range.1;
     let time = EntryTime::at(&*replay.evidence.log, end)?.map(|at| format!(", {}", times::of_entry(at)));
@@ -147,14 +154,17 @@ fn heading(path: &Path, replay: &Replay, audit: &AuditAnswer, report: &DoctorRep
         (None, Some(_)) => "the printed state",
         (None, None) => "a snapshot of the state",
     };
-    Ok(format!("{shown}: {what} of a Nomad server, up to entry {end}{}\n\n", time.unwrap_or_default()))
+    Ok(Card::new(format!("{shown}: {what} of a Nomad server, up to entry {end}{}", time.unwrap_or_default())))
 }
 
-fn next_commands(path: &Path, replay: &Replay, audit: &AuditAnswer) -> String {
+fn next_commands(path: &Path, replay: &Replay, audit: &AuditAnswer) -> Vec<String> {
     let shown = shell::quote(&path.to_string_lossy()).into_owned() + &shell::backup_options(&replay.evidence);
-    let guilty_entry = audit.report().faults.iter().find(|fault| fault.wrong_now).map(|fault| fault.since.at.index);
-    let why = guilty_entry.map(|index| format!("  raftscope why {index} {shown}\n")).unwrap_or_default();
-    format!(
-        "\nNext:\n{why}  raftscope doctor {shown}\n  raftscope history {shown}\n  raftscope report -o report.html {shown}\n  raftscope --help\n"
-    )
+    let mut commands = Vec::new();
+    if let Some(fault) = audit.report().faults.iter().find(|fault| fault.wrong_now) {
+        commands.push(format!("raftscope why {} {shown}", fault.since.at.index));
+    }
+    commands
+        .extend(["doctor", "history", "report -o report.html"].map(|command| format!("raftscope {command} {shown}")));
+    commands.push("raftscope --help".to_owned());
+    commands
 }

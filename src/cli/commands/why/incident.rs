@@ -11,7 +11,7 @@ use raftscope::run::auditor::AuditRequest;
 use raftscope::run::diagnosis::{DiagnosisQuestion, DiagnosisSource, UnmatchedId, diagnose};
 
 use super::{SHORT_ID, WhyCommand};
-use crate::cli::commands::doctor::ProblemListing;
+use crate::cli::commands::doctor::listing::ProblemListing;
 use crate::cli::error::CommandError;
 use crate::cli::output::terminal::Reporter;
 

@@ -2,21 +2,21 @@
 
 use raftscope::audit::answer::broken::BrokenCount;
 use raftscope::audit::words::job_name;
-use raftscope::cluster::words::entry_and_term;
-use raftscope::cluster::words::times::TimeStyle;
 use raftscope::entry::message_type::short;
 use raftscope::fsm::outcome::Outcome;
 use raftscope::ledger::{LedgerFile, LedgerSpan, StoredEntry};
+use raftscope::query::history::entry_words::{ChildMove, EntryWords, outcome_predicate};
 use raftscope::query::history::senders::Namesakes;
 use raftscope::query::history::subject::Subject;
 use raftscope::query::history::{Act, ActValidity, Wanted};
 use raftscope::render::Format;
+use raftscope::render::card::Card;
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::types::JobKey;
 use serde::Serialize;
 
 use super::{
-    NOTHING_SELECTED, SHORT_ID, WhyCommand, is_too_high_for_index, note_id_in_place_of_entry, warn_of_selection,
+    NOTHING_SELECTED, SHORT_ID, WhyCommand, card, is_too_high_for_index, note_id_in_place_of_entry, warn_of_selection,
 };
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::ledger::{judge, unless_in_gap};
@@ -139,13 +139,10 @@ impl WhyCommand {
         match self.output.style.format {
             Format::Json => self.output.document(&StoredEntryDocument { entry, broken_counts })?,
             Format::Table => {
-                self.output.text(&text(&entry, namesakes))?;
-                for count in broken_counts {
-                    self.output.text(&count.to_string())?;
-                }
+                self.output.cards(&[card::of_entry(&words(&entry, namesakes), &broken_counts)])?;
                 acts.retain(|act| act.validity() > ActValidity::Unproven);
                 if !acts.is_empty() {
-                    self.output.text("\nAn earlier history had this index too:\n")?;
+                    self.output.cards(&[Card::blank_line(), Card::new("An earlier history had this index too:")])?;
                     self.print_acts(acts, ledger, namesakes)?;
                 }
             }
@@ -158,30 +155,34 @@ impl WhyCommand {
     }
 }
 
-fn text(entry: &StoredEntry, namesakes: &Namesakes) -> String {
-    let mut lines = entry.what.clone();
-    if lines.is_empty() {
-        let detail = entry.detail.as_ref().map(|detail| format!(": {detail}")).unwrap_or_default();
-        lines.push(format!("outcome: {}{detail}", entry.outcome.replace('_', " ")));
+fn words(entry: &StoredEntry, namesakes: &Namesakes) -> EntryWords {
+    let mut outcome = None;
+    let mut remarks = Vec::new();
+    if entry.what.is_empty() {
+        outcome = Some(outcome_predicate(&entry.outcome, entry.detail.as_deref()));
     } else if entry.outcome == Outcome::Applied.word()
         && let Some(detail) = &entry.detail
     {
         // The detail of an applied entry is a doubt, or names a part that Nomad dropped.
-        lines.push(detail.clone());
-    }
-    let time = entry.time.map(|time| format!("{}, ", TimeStyle::Full.of(time))).unwrap_or_default();
-    let sender = namesakes.distinct(&entry.by, &entry.accessor);
-    let by = if sender.is_empty() { String::new() } else { format!(", sent by {sender}") };
-    lines.push(format!("{time}{}: {}{by}", entry_and_term(entry.index, entry.term), short(&entry.entry)));
-    for count in &entry.counters {
-        let [pending, running, dead] = count.after.as_array();
-        let parent = job_name(&JobKey::new(&*count.namespace, &*count.parent));
-        let from = if count.from.is_empty() { String::new() } else { format!(" from {}", count.from) };
-        let counts = format!("Pending {pending}, Running {running}, Dead {dead}");
-        lines.push(format!("{parent} now counts {counts}: {} went{from} to {}", count.child, count.to));
+        remarks.push(detail.clone());
     }
     if entry.reconstructed {
-        lines.push("these counts were reconstructed".to_owned());
+        remarks.push("these counts were reconstructed".to_owned());
     }
-    lines.join("\n") + "\n"
+    let counts = entry.counters.iter().map(|count| {
+        let parent = &job_name(&JobKey::new(&*count.namespace, &*count.parent));
+        ChildMove { parent, child: &count.child, from: &count.from, to: &count.to, after: count.after }.words()
+    });
+    EntryWords {
+        index: entry.index,
+        term: entry.term,
+        entry_type: short(&entry.entry).to_owned(),
+        time: entry.time,
+        sender: namesakes.distinct(&entry.by, &entry.accessor),
+        events: entry.what.clone(),
+        outcome,
+        preset_status: None,
+        counts: counts.collect(),
+        remarks,
+    }
 }

@@ -1,8 +1,9 @@
 //! The `why` command explains one entry, or why an allocation or evaluation was created and why it ended.
 //!
-//! `why/ledger.rs` answers from a ledger, `why/incident.rs` looks up the ID of an incident, and `why/panic.rs` explains
-//! a pasted Go panic.
+//! `card.rs` fills in the card of an entry, `ledger.rs` answers from a ledger, `incident.rs` looks up the ID of an
+//! incident, and `panic.rs` explains a pasted Go panic.
 
+mod card;
 mod incident;
 mod ledger;
 mod panic;
@@ -18,6 +19,7 @@ use raftscope::query::history::subject::{self, Haystack, Subject};
 use raftscope::query::history::why::{EntryProbe, Explanation};
 use raftscope::query::history::{ActHistory, Event, Scope, Wanted};
 use raftscope::render::Format;
+use raftscope::render::card::Card;
 use raftscope::replay::Replay;
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::rows::LogBodies;
@@ -241,7 +243,9 @@ impl WhyCommand {
         let text =
             format!("{:.8} was told to stop, but still runs, according to its client's last report", alloc.to_string());
         if self.output.style.format == Format::Table {
-            return Ok(self.output.text(&format!("\nAllocation {text}.\n"))?);
+            return Ok(self
+                .output
+                .cards(&[Card::blank_line(), Card::of_sentences([format!("Allocation {text}.")])])?);
         }
         reporter.note(format!("allocation {text}"));
         Ok(())
@@ -333,12 +337,11 @@ impl WhyCommand {
         }
         if style.format == Format::Table {
             explanation.changes.retain(|line| !line.is_index_only());
-            let mut lines = explanation.lines();
-            lines.extend(broken.iter().map(ToString::to_string));
-            self.output.text(&(lines.join("\n") + "\n\n"))?;
+            let card = card::of_entry(&explanation.words(), &broken);
             if explanation.changes.is_empty() {
-                return Ok(());
+                return Ok(self.output.cards(&[card])?);
             }
+            self.output.cards(&[card, Card::blank_line()])?;
         }
         Ok(self.output.rows(changes::FIELDS).write_all(&explanation.changes)?)
     }

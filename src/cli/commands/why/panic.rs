@@ -3,6 +3,7 @@
 use raftscope::entry::message_type::short;
 use raftscope::ledger::LedgerFile;
 use raftscope::query::history::panic::{PanicCandidate, PanicClue};
+use raftscope::render::card::{Card, Sign};
 use raftscope::render::{Cell, Field, Format};
 use raftscope::replay::Replay;
 use raftscope::replay::base::{Holdings, Hole};
@@ -69,9 +70,10 @@ impl WhyCommand {
         if self.output.style.format != Format::Table {
             return Ok(not_found(&format!("the server cannot start: {lack}"), reporter));
         }
-        self.output.text(&format!(
-            "The server cannot start: {lack}.\nThis assumes that PATH has all of the server's snapshots.\n"
-        ))?;
+        let mut card = Card::signed(Sign::Error, "the server cannot start");
+        card.fact("Reason", lack);
+        self.output
+            .cards(&[card, Card::of_sentences(["This assumes that PATH has all of the server's snapshots."])])?;
         Ok(Verdict::Findings)
     }
 

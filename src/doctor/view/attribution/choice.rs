@@ -56,14 +56,18 @@ impl Problem {
         let explained = leading.into_iter().chain(self.stages.iter().filter(is_distinct)).find(shares_cause);
         let mut other_stages: Vec<_> =
             self.stages.iter().filter(is_distinct).filter(|stage| !shares_cause(stage)).collect();
-        let named_stage = if other_stages.is_empty() { None } else { explained };
+        let named_stage = |finding| match explained {
+            Some(stage) if !other_stages.is_empty() || self.began_before(finding, stage) => Some(stage),
+            _ => None,
+        };
         let mut all = vec![match self.known_cause() {
-            Some(finding) => self.attribution(finding, named_stage),
+            Some(finding) => self.attribution(finding, named_stage(finding)),
             None if self.never_worked => CauseAttribution::of(self.never_worked_finding()),
-            None => self.attribution(CauseFinding::Unknown, named_stage),
+            None => self.attribution(CauseFinding::Unknown, named_stage(CauseFinding::Unknown)),
         }];
         if let Some(second_suspect) = self.cause.as_ref().and_then(|cause| cause.alternative.as_deref()) {
-            all.push(self.attribution(CauseFinding::Act(second_suspect), named_stage));
+            let finding = CauseFinding::Act(second_suspect);
+            all.push(self.attribution(finding, named_stage(finding)));
         }
         // Of two stages with one cause, the one that still lasts says more.
         other_stages.sort_by_key(|stage| stage.until.is_some());
@@ -76,10 +80,18 @@ impl Problem {
         all
     }
 
+    /// Returns true if the finding names an act between the problem's start and that of the stage, so that the act
+    /// cannot explain the whole problem.
+    fn began_before(&self, finding: CauseFinding<'_>, stage: &ProblemStage) -> bool {
+        let CauseFinding::Act(cause) = finding else { return false };
+        let act = cause.shown_at();
+        !act.or_earlier && act.is_after(self.since) && !act.is_after(stage.since)
+    }
+
     fn attribution<'p>(&self, finding: CauseFinding<'p>, stage: Option<&'p ProblemStage>) -> CauseAttribution<'p> {
         let order = match (stage, finding) {
             (Some(stage), _) if self.open && stage.until.is_some() => StageOrder::Earlier,
-            (Some(_), CauseFinding::Act(cause)) if cause.index > self.since.index => StageOrder::Later,
+            (Some(_), CauseFinding::Act(cause)) if cause.at().is_after(self.since) => StageOrder::Later,
             _ => StageOrder::Unspecified,
         };
         CauseAttribution { finding, stage, order }

@@ -20,7 +20,8 @@ pub(crate) use words::check_words;
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct CauseAttribution<'p> {
     finding: CauseFinding<'p>,
-    /// The stage that the finding belongs to. It is set only if the problem's stages differ in their causes.
+    /// The stage that the finding belongs to. It is set only if the problem's stages differ in their causes, or if the
+    /// act came after the problem had begun.
     stage: Option<&'p ProblemStage>,
     order: StageOrder,
 }

@@ -1,8 +1,9 @@
 //! What to say of a job, a node or a volume apart from its problems.
 //!
-//! `words.rs` turns its [`HealthStatus`] into a sentence, and `condition.rs` reduces it to one word.
+//! `words.rs` turns its [`HealthStatus`] into [`StatusWords`], and `condition.rs` reduces it to one word.
 
 mod condition;
+mod status_words;
 mod words;
 
 use crate::doctor::status::{HealthStatus, derive};
@@ -20,6 +21,7 @@ use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::types::terms::ProblemObject;
 pub use condition::JobCondition;
+pub use status_words::{StatusDetail, StatusWords};
 
 /// What is true of the object that somebody asked about.
 pub(crate) struct StatusSummary {
@@ -93,11 +95,11 @@ impl StatusSummary {
             report.answer.routine_fact = stop.map(|fact| fact.text.clone());
         }
         if !is_clear && report.answer.standing.is_some() && report.problems.iter().all(|problem| !problem.open) {
-            report.answer.summary = Some(self.sentence_without_all_clear(clock));
+            report.answer.set_status(self.words_without_all_clear(clock));
         }
         if is_clear || is_idle || !report.is_examined {
             let since = self.healthy_since(report);
-            report.answer.summary = Some(self.sentence(since, clock));
+            report.answer.set_status(self.words(since, clock));
             report.answer.healthy_since =
                 if matches!(self.status, Some(HealthStatus::Unrecorded { .. })) { None } else { since };
         }
