@@ -10,7 +10,7 @@ use std::path::Path;
 
 use clap::Args;
 use raftscope::audit::answer::json::AnswerJson;
-use raftscope::audit::report::{AuditVerdict, FailOn};
+use raftscope::audit::report::AuditVerdict;
 use raftscope::cluster::words::{counted, times};
 use raftscope::doctor::{DoctorReport, Problem};
 use raftscope::error::Error;
@@ -82,7 +82,7 @@ impl FrontPage {
             let answer = AuditAnswer::of_nothing(&path)?;
             match self.output.style.format {
                 Format::Table => {
-                    self.output.ready_text(&text::report(&answer, FailOn::default(), false, &self.output.style))?;
+                    self.output.cards(&text::report(&answer, text::TextOptions::default()))?;
                 }
                 _ => self.output.document(&AnswerJson::new(&answer))?,
             }
@@ -111,28 +111,14 @@ impl FrontPage {
                 incidents: doctor_report.listed_incidents(),
             })?;
         } else if !(reporter.is_quiet() && verdict == AuditVerdict::Clean) {
-            self.output.cards(&[heading(&path, &replay, &answer, &doctor_report)?, Card::blank_line()])?;
-            self.print_problems(doctor_report, diagnosis.unlisted, &answer)?;
+            let mut cards = vec![heading(&path, &replay, &answer, &doctor_report)?];
+            cards.extend(problem_cards(doctor_report, diagnosis.unlisted, &answer, reporter.is_verbose()));
+            self.output.cards(&cards)?;
             self.print_changes_of_log(history, &replay)?;
             self.print_next(&next_commands(&path, &replay, &answer))?;
             pipe::explain_suggestions(&path, reporter);
         }
         Ok(source.exit(verdict))
-    }
-
-    /// Prints the headlines of the open incidents, and then the audit. The filter has removed `unlisted` open problems.
-    fn print_problems(&self, mut report: DoctorReport, unlisted: usize, audit: &AuditAnswer) -> Result<(), Error> {
-        // The audit explains wrong counts in full.
-        report.problems.retain(|problem| problem.check != Problem::WRONG_COUNT);
-        self.output.cards(&[DiagnosisCards::new(&report, false).overview()])?;
-        let overview = text::overview(audit, report.totals().open_words().as_deref(), &self.output.style);
-        self.output.ready_text(&overview)?;
-        // The overview has counted the wrong counts outside the filter.
-        let unlisted = unlisted.saturating_sub(audit.report().wrong_outside_filter.len());
-        if unlisted > 0 {
-            self.output.text(&format!("Not listed: {}.", counted(unlisted, "open problem")))?;
-        }
-        Ok(())
     }
 
     fn print_next(&self, commands: &[String]) -> Result<(), Error> {
@@ -142,6 +128,22 @@ impl FrontPage {
         }
         self.output.cards(&[Card::blank_line(), card])
     }
+}
+
+/// Returns the headlines of the open incidents, and then the audit. The filter has removed `unlisted` open problems.
+fn problem_cards(mut report: DoctorReport, unlisted: usize, audit: &AuditAnswer, is_verbose: bool) -> Vec<Card> {
+    // The audit explains wrong counts in full.
+    report.problems.retain(|problem| problem.check != Problem::WRONG_COUNT);
+    let mut cards = vec![DiagnosisCards::new(&report, false).overview()];
+    cards.extend(text::overview(audit, report.totals().open_words().as_deref(), is_verbose));
+    // The audit's totals, which are the last card, have counted the wrong counts outside the filter.
+    let unlisted = unlisted.saturating_sub(audit.report().wrong_outside_filter.len());
+    if unlisted > 0
+        && let Some(totals) = cards.last_mut()
+    {
+        totals.sentences(format!("Not listed: {}.", counted(unlisted, "open problem")));
+    }
+    cards
 }
 
 /// Says what the path holds, and where it ends.
