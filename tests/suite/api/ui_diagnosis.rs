@@ -26,31 +26,59 @@ fn text(value: &Value) -> &str {
     value.as_str().unwrap()
 }
 
-/// Checks the headlines and their order, and each incident's reason, times, causes and commands.
+/// Returns the facts of a card that come before its members, each as `Label: value`.
+fn facts(card: &str) -> Vec<&str> {
+    card.lines().skip(1).map(str::trim_start).take_while(|line| !line.starts_with(['✗', '!', '-'])).collect()
+}
+
+/// Checks an incident's headline, reason, times, causes and command.
+#[track_caller]
+fn assert_same_incident(incident: &Value, card: &str) {
+    let facts = facts(card);
+    let fact = |label: &str| facts.iter().find_map(|line| line.strip_prefix(label));
+    let sign = if incident["severity"] == "error" { '✗' } else { '!' };
+    let headline = format!("{sign} {}", text(&incident["headline"]));
+    let length = incident["length"].as_str();
+    // A card gives the length only beside the start.
+    let without_length = length.map(|length| headline.replacen(&format!(" for {length}"), "", 1));
+    let first_line = card.lines().next().unwrap();
+    assert!(first_line == headline || Some(first_line) == without_length.as_deref(), "{headline}\n{card}");
+    let mut since = text(&incident["since"]["text"]).to_owned();
+    if let Some(length) = length {
+        since = since.replacen(", entry", &format!(" ({length}), entry"), 1);
+    }
+    assert_eq!(fact("Since: ").and_then(|times| times.split(';').next()), Some(&*since), "{card}");
+    // The reason on a card does not begin with the name.
+    let reason = fact("Reason: ").unwrap_or_default().trim_start_matches("it ");
+    let shown_reason = incident["reason"].as_str().unwrap_or_default();
+    assert!(shown_reason.ends_with(reason) && reason.is_empty() == shown_reason.is_empty(), "{incident}\n{card}");
+    assert_eq!(fact("Next: "), incident["next"].as_str(), "{card}");
+    let labels = ["Cause", "Suspect", "Exposed by", "Capacity", "Setting", "Errors", "History"];
+    let printed = facts.iter().filter_map(|line| line.split_once(": ")).filter(|(label, _)| labels.contains(label));
+    assert_eq!(printed.clone().count(), list(&incident["attributions"]).len(), "{incident}\n{card}");
+    for ((_, value), attribution) in printed.zip(list(&incident["attributions"])) {
+        let at = attribution["at"]["text"].as_str().map(|at| format!(" ({at})")).unwrap_or_default();
+        let without_stage = if value.starts_with('(') { value.split_once(") ").unwrap().1 } else { value };
+        let sentence = format!("{}{at}", text(&attribution["sentence"]));
+        assert!(sentence.to_lowercase().ends_with(&without_stage.to_lowercase()), "{sentence}\n{card}");
+    }
+}
+
+/// Checks the incidents and their order, the status and the totals.
 #[track_caller]
 fn assert_same(shown: &Value, printed: &str) {
-    let blocks: Vec<_> = printed.split("\n\n").filter(|block| block.starts_with(['✗', '!'])).collect();
-    assert_eq!(shown["openIncidents"], blocks.len(), "{printed}");
-    for (incident, block) in list(&shown["incidents"]).iter().zip(blocks) {
-        let sign = if incident["severity"] == "error" { '✗' } else { '!' };
-        let mut start = format!("{sign} {}\n  ", text(&incident["headline"]));
-        start.extend(incident["reason"].as_str().map(|reason| format!("{reason}\n  ")));
-        start.extend(incident["length"].as_str().map(|length| format!("for {length}, ")));
-        start += &format!("since {}", text(&incident["since"]["text"]));
-        assert!(block.starts_with(&start), "{start}\n{block}");
-        assert!(!block[start.len()..].starts_with(" or earlier"), "{start}\n{block}");
-        let mut lines: Vec<_> = incident["next"].as_str().map(|next| format!("  Next: {next}")).into_iter().collect();
-        for attribution in list(&incident["attributions"]) {
-            let at = attribution["at"]["text"].as_str().map(|at| format!(" ({at})")).unwrap_or_default();
-            lines.push(format!("  {}{at}.", text(&attribution["sentence"])));
-        }
-        assert!(lines.iter().all(|line| block.lines().any(|own| own == line)), "{lines:?}\n{block}");
-        let is_cause = |line: &&str| ["  Cause", "  The cause", "  What came"].iter().any(|it| line.starts_with(it));
-        assert!(block.lines().filter(is_cause).all(|own| lines.iter().any(|line| line == own)), "{lines:?}\n{block}");
+    let cards: Vec<_> = printed.split("\n\n").collect();
+    let incidents: Vec<_> = cards.iter().filter(|card| card.starts_with(['✗', '!'])).collect();
+    assert_eq!(shown["openIncidents"], incidents.len(), "{printed}");
+    for (incident, card) in list(&shown["incidents"]).iter().zip(incidents) {
+        assert_same_incident(incident, card);
     }
-    assert_eq!(shown["summary"].as_str(), printed.lines().next().filter(|_| shown["summary"].is_string()));
+    if let Some(summary) = shown["summary"].as_str() {
+        let mut clauses = summary.trim_end_matches('.').split("; ");
+        assert!(clauses.all(|clause| cards[0].contains(clause)), "{summary}\n{printed}");
+    }
     let first_sentence = |totals: &str| totals.split_inclusive('.').next().unwrap().to_owned();
-    assert_eq!(first_sentence(text(&shown["totals"])), first_sentence(printed.lines().last().unwrap()));
+    assert_eq!(first_sentence(text(&shown["totals"])), first_sentence(cards.last().unwrap()));
     assert_eq!(shown["complete"], !printed.contains("a problem could hide"), "{printed}");
 }
 

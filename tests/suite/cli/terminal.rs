@@ -9,7 +9,6 @@ use unicode_width::UnicodeWidthStr;
 use crate::report::page::log_of;
 use crate::support::commands::{fixture, run};
 use crate::support::run::on_terminal;
-use crate::support::transcript::snapshot;
 
 /// What a terminal of that size shows of a command line.
 pub(crate) fn shown(columns: u32, rows: u32, settings: &[(&str, &str)], arguments: &[&str]) -> String {
@@ -238,28 +237,9 @@ fn odd_names_lose_nothing_at_any_width() {
 
 #[test]
 #[ignore = "needs script from util-linux"]
-fn the_incidents_of_a_hundred_nodes_fit_one_screen() {
-    let text = plain(&shown(80, 24, &[], &["doctor", &fixture("incidents/fleet-100/raft.tar.zst")]));
-    assert!(text.lines().count() < 24 && text.lines().all(|line| line.width() <= 80), "{text}");
-    let headlines = ['✗', '!'].map(|sign| text.lines().filter(|line| line.starts_with(sign)).count());
-    assert_eq!(headlines, [3, 2], "{text}");
-}
-
-#[test]
-#[ignore = "runs in CI; needs script from util-linux"]
-fn a_small_screen_uses_its_free_lines_and_says_where_the_rest_is() {
-    let text = plain(&shown(80, 24, &[], &["doctor", "--until", "18:19:30", "post-mortem/acl.tar.xz"]));
-    assert!(text.lines().map(|line| line.width().div_ceil(80).max(1)).sum::<usize>() < 24, "{text}");
-    snapshot!(text);
-}
-
-#[test]
-#[ignore = "needs script from util-linux"]
-fn each_error_keeps_its_headline_on_a_small_screen() {
-    let text = plain(&shown(80, 24, &[], &["doctor", "incidents/fleet-operations/raft.tar.zst"]));
-    assert!(text.lines().count() < 24 && text.lines().all(|line| line.width() <= 80), "{text}");
-    assert_eq!(text.lines().filter(|line| line.starts_with('✗')).count(), 8, "{text}");
-    snapshot!(text);
+fn a_short_terminal_gets_the_whole_diagnosis() {
+    let on_terminal_with = |rows| shown(80, rows, &[], &["doctor", "night-1/server.tar.gz"]);
+    assert_eq!(on_terminal_with(10), on_terminal_with(500));
 }
 
 #[test]

@@ -23,10 +23,13 @@ pub fn sentences(problem: &Value) -> String {
     text + "\n"
 }
 
-/// Returns the paragraphs that mention a name. In the text of `doctor`, each incident is a paragraph.
+/// Returns the paragraphs that mention a name. In the text of `doctor`, each incident is a paragraph. The list of
+/// headlines that begins a long answer is left out.
 #[track_caller]
 pub fn paragraphs_about(name: &str, text: &str) -> String {
-    let paragraphs: Vec<_> = text.split("\n\n").filter(|paragraph| paragraph.contains(name)).collect();
+    let is_list = |paragraph: &str| paragraph.lines().next().is_some_and(|line| line.ends_with(" incidents are open:"));
+    let paragraphs: Vec<_> =
+        text.split("\n\n").filter(|paragraph| paragraph.contains(name) && !is_list(paragraph)).collect();
     assert!(!paragraphs.is_empty(), "{name} is not in\n{text}");
     paragraphs.join("\n\n") + "\n\n"
 }

@@ -12,8 +12,7 @@ use crate::support::transcript::snapshot;
 /// The lines of the incident whose headline begins with these words, without the sign and the indentation.
 #[track_caller]
 fn incident<'t>(text: &'t str, start: &str) -> Vec<&'t str> {
-    let paragraphs =
-        text.split("\n\n").filter_map(|paragraph| paragraph.trim_start_matches("Ended:\n").split_once(' '));
+    let paragraphs = text.split("\n\n").filter_map(|paragraph| paragraph.split_once(' '));
     let mut found = paragraphs.map(|(_, rest)| rest).filter(|rest| rest.starts_with(start));
     found.next().unwrap_or_else(|| panic!("no {start:?} in {text}")).lines().map(str::trim).collect()
 }
@@ -80,18 +79,20 @@ fn every_output_has_the_same_headline_counts_and_times() {
     let html = std::fs::read_to_string(file).unwrap().replace("</strong>", "");
     let markdown = run(&["report", "--format", "markdown", &path]).stdout;
     let text = doctor_text(1, &[], VAULT_NIGHT);
-    let totals = text.lines().last().unwrap();
-    let open = totals.split_once(" with ").unwrap().1.split_once(" at ").unwrap().0;
+    let totals = text.split("\n\n").last().unwrap().lines().next().unwrap();
+    let open = totals.split_once(" at ").unwrap().0;
     let ended = totals.rsplit_once(". ").unwrap().1.split_once(';').unwrap().0;
     let extent = markdown.split_once("This report ").unwrap().1.split_once(". ").unwrap().0;
     let lines = incident(text, "shop/orders");
-    for words in [open, ended, extent, lines[0], lines[1], "since 11:20:33, entry "] {
+    assert!(lines[1].starts_with("Since: 11:20:33 ("), "{lines:?}");
+    let reason = format!("shop/orders {}", lines[2].strip_prefix("Reason: it ").unwrap());
+    for words in [open, ended, extent, lines[0], &reason, "since 11:20:33, entry "] {
         assert!(markdown.contains(words) && html.contains(words), "{words}");
     }
     let row = lines_about(&["| shop/orders |"], &markdown);
     let cells: Vec<_> = row.trim_start_matches("| ").split(" | ").take(5).collect();
     assert!(html.contains(&format!("<td>{}</td>", cells.join("</td><td>"))), "{row}");
     let metrics = run(&["doctor", "--format", "prometheus", &path]).stdout;
-    assert!(metrics.contains(&format!("reason=\"{}\"", lines[1])), "{metrics}");
+    assert!(metrics.contains(&format!("reason=\"{reason}\"")), "{metrics}");
     snapshot!(row + &lines_about(&["headline=\"shop/orders "], &metrics));
 }

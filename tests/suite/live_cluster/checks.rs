@@ -162,10 +162,10 @@ fn quoted_output_is_bounded_escaped_and_searched_before_it_is_shortened() {
         }
     });
     let printed = cluster.run_line(1, "doctor --task-logs").stdout;
-    assert!(printed.contains("From the stdout of task api:") && printed.contains("https://[Credential#"), "{printed}");
+    assert!(printed.contains("Output: stdout of task api\n") && printed.contains("https://[Credential#"), "{printed}");
     let of_api: Vec<_> =
         printed.lines().skip_while(|line| !line.contains("stdout of task api")).skip(1).take(3).collect();
-    assert!(of_api.iter().all(|line| line.starts_with("  | ") && line.len() < 320), "{of_api:?}");
+    assert!(of_api.iter().all(|line| line.trim_start().starts_with("| ") && line.len() < 330), "{of_api:?}");
     assert!(
         ["hunter", "rec74", "\x1b", "\x07", "me:pw"].iter().all(|part| !of_api.concat().contains(part)),
         "{of_api:?}"
@@ -177,5 +177,5 @@ fn only_a_verbose_answer_has_entries_and_limits_that_do_not_matter() {
     let cluster = PlayedCluster::new(Token::Shop);
     let [short, verbose] = ["doctor", "doctor -v"].map(|line| cluster.run_with(&[], line).stdout);
     assert!(!short.contains(", entry ") && verbose.contains(", entry "), "{short}\n{verbose}");
-    snapshot!(reproducible([&short, &verbose].map(|answer| answer.lines().last().unwrap())));
+    snapshot!(reproducible([&short, &verbose].map(|answer| answer.trim_end().rsplit("\n\n").next().unwrap())));
 }

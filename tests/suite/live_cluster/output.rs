@@ -67,9 +67,9 @@ fn the_cause_is_not_called_unknown_after_a_quoted_error() {
     let cluster = printing(REASON, "");
     let is_unknown_beside = |words: &str, line: &str| {
         let printed = cluster.run_line(1, line).stdout;
-        printed.split("\n\n").any(|incident| incident.contains(words) && incident.contains("The cause is unknown"))
+        printed.split("\n\n").any(|incident| incident.contains(words) && incident.contains("Cause: unknown"))
     };
-    assert!(is_unknown_beside("--task-logs", "doctor") && !is_unknown_beside(REASON, "doctor --task-logs"));
+    assert!(is_unknown_beside("--task-logs", "doctor -v") && !is_unknown_beside(REASON, "doctor -v --task-logs"));
 }
 
 #[test]
@@ -118,11 +118,11 @@ fn showing_secrets_still_hides_the_own_tokens_and_escapes_controls() {
 
 #[test]
 #[cfg(target_os = "linux")]
-fn a_short_terminal_keeps_the_best_line() {
+fn a_short_terminal_gets_every_quoted_line() {
     let cluster = printing(&format!("{REASON}\n\tat shop.App.main(App.java:3)\n"), "");
     let settings = [("NOMAD_ADDR", &*cluster.address), ("NOMAD_TOKEN", Token::Recommended.secret())];
     let shown = crate::cli::terminal::shown(80, 6, &settings, &["doctor", "--live", "--task-logs", "shop/api"]);
-    assert!(shown.contains(REASON) && !shown.contains("App.java") && !shown.contains("Next:"), "{shown}");
+    assert!(shown.contains(REASON) && shown.contains("App.java") && shown.contains("Next:"), "{shown}");
 }
 
 fn rows_of_api<'l>(list: &'l mut Value, key: &'static str) -> impl Iterator<Item = &'l mut Value> {

@@ -9,10 +9,7 @@ use crate::support::doctor_json::Problem;
 static HEADLINE: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"^ *(?<sign>[-✗!]) (?<headline>(?<name>[^ :]+).*)").unwrap());
 static PERIOD: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new(
-        r"(^ +| \()(for [^,)]+, )?(since|from) ([^,)]+, )?entry (?<since>\d+)(.*until ([^,)]+, )?entry (?<until>\d+))?",
-    )
-    .unwrap()
+    Regex::new(r"^ +(Since|Lasted): .*?entry (?<since>\d+)(.*?until ([^,)]+, )?entry (?<until>\d+))?").unwrap()
 });
 
 pub struct ListedProblem {
@@ -33,27 +30,30 @@ impl ListedProblem {
 }
 
 pub fn parse(text: &str) -> Vec<ListedProblem> {
-    let mut listed = Vec::new();
-    for line in text.lines() {
-        let period = PERIOD.captures(line);
-        let words = period.as_ref().map_or(line, |period| &line[..period.get(0).unwrap().start()]);
-        if let Some(said) = HEADLINE.captures(words) {
+    let incidents = text.split("\n\n").filter(|card| card.starts_with(['-', '✗', '!']));
+    incidents.flat_map(parse_incident).collect()
+}
+
+fn parse_incident(card: &str) -> Vec<ListedProblem> {
+    let mut listed: Vec<ListedProblem> = Vec::new();
+    for line in card.lines() {
+        if let Some(said) = HEADLINE.captures(line) {
+            // A member has the period of its incident, unless a later line gives another.
+            let incident = listed.first();
             listed.push(ListedProblem {
                 name: said["name"].to_owned(),
                 headline: said["headline"].to_owned(),
                 has_ended: &said["sign"] == "-",
-                since: None,
-                until: None,
+                since: incident.and_then(|incident| incident.since),
+                until: incident.and_then(|incident| incident.until),
                 details: Vec::new(),
             });
         } else if let Some(last) = listed.last_mut() {
             last.details.push(line.trim_start().to_owned());
-        }
-        if let (Some(period), Some(last)) = (period, listed.last_mut())
-            && last.since.is_none()
-        {
-            last.since = period["since"].parse().ok();
-            last.until = period.name("until").map(|until| until.as_str().parse().unwrap());
+            if let Some(period) = PERIOD.captures(line) {
+                last.since = period["since"].parse().ok();
+                last.until = period.name("until").map(|until| until.as_str().parse().unwrap());
+            }
         }
     }
     listed

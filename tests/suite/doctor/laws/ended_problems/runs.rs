@@ -71,7 +71,7 @@ impl RunState {
 /// A job with an open problem has no verdict.
 fn verdict(case: &PostMortem, key: &JobKey) -> Option<String> {
     let text = stdout_of(&["doctor", &format!("job:{key}")], &case.path);
-    text.lines().find_map(|line| line.strip_prefix(&printed_name(key))).map(str::to_owned)
+    text.split("\n\n").find_map(|card| card.strip_prefix(&printed_name(key))).map(str::to_owned)
 }
 
 fn check_verdicts(case: &PostMortem, job: &Job, state: RunState, tally: &mut Tally) {
@@ -92,7 +92,9 @@ fn check_verdicts(case: &PostMortem, job: &Job, state: RunState, tally: &mut Tal
 
 /// Returns the entries of the acts that the problems give after a label.
 fn acts<'a>(listed: &[&'a ListedProblem], label: &str) -> BTreeSet<&'a str> {
-    let lines = listed.iter().flat_map(|one| &one.details).filter(|line| line.starts_with(label));
+    let facts = listed.iter().flat_map(|one| &one.details).filter_map(|line| line.strip_prefix(label));
+    // A fact about one stage begins with that stage, in parentheses.
+    let lines = facts.filter(|fact| !fact.starts_with('('));
     lines.filter_map(|line| line.split_once(", entry ")?.1.split(')').next()).collect()
 }
 
@@ -118,7 +120,7 @@ fn check_failing_runs(case: &PostMortem, problem: &Problem, tally: &mut Tally) {
     let ended: Vec<_> = listed.iter().filter(|one| one.has_ended).map(|one| &one.headline).collect();
     tally.check(ONCE, ended.is_empty(), || case.describe(problem, &format!("the text also lists {ended:?}")));
     listed.push(parent);
-    let both = &acts(&listed, "Cause: ") & &acts(&listed, "What came before: ");
+    let both = &acts(&listed, "Cause: ") & &acts(&listed, "Suspect: ");
     tally.check(CERTAINTY, both.is_empty(), || case.describe(problem, &format!("the entries {both:?} are both")));
 }
 
