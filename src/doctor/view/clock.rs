@@ -32,17 +32,10 @@ impl ViewClock {
         Some(format!("{}{}", times::beside(mark.time?, self.today), if mark.or_earlier { " or earlier" } else { "" }))
     }
 
-    /// Returns the start of a period with its length, such as `11:09:21 (7 min), entry 411`, if the start is known.
+    /// Returns the start of a period with its length, such as `11:09:21, entry 411 (7 min)`, if the start is known.
     pub fn start(self, period: ViewPeriod) -> Option<String> {
-        let since = period.since;
         let length = period.length().map(|length| format!(" ({length})")).unwrap_or_default();
-        match since.time {
-            Some(time) if self.cites_entries => {
-                let entry = Mark { time: None, ..since }.words(None);
-                Some(format!("{}{length}, {entry}", times::beside(time, self.today)))
-            }
-            _ => Some(self.moment(since)? + &length),
-        }
+        Some(self.moment(period.since)? + &length)
     }
 
     /// Works like [`ViewClock::moment`], for a sentence that needs words even if the moment is unknown.

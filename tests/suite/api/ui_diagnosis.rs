@@ -45,7 +45,7 @@ fn assert_same_incident(incident: &Value, card: &str) {
     assert!(first_line == headline || Some(first_line) == without_length.as_deref(), "{headline}\n{card}");
     let mut since = text(&incident["since"]["text"]).to_owned();
     if let Some(length) = length {
-        since = since.replacen(", entry", &format!(" ({length}), entry"), 1);
+        since += &format!(" ({length})");
     }
     assert_eq!(fact("Since: ").and_then(|times| times.split(';').next()), Some(&*since), "{card}");
     // The reason on a card does not begin with the name.

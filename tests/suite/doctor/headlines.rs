@@ -84,7 +84,7 @@ fn every_output_has_the_same_headline_counts_and_times() {
     let ended = totals.rsplit_once(". ").unwrap().1.split_once(';').unwrap().0;
     let extent = markdown.split_once("This report ").unwrap().1.split_once(". ").unwrap().0;
     let lines = incident(text, "shop/orders");
-    assert!(lines[1].starts_with("Since: 11:20:33 ("), "{lines:?}");
+    assert!(lines[1].starts_with("Since: 11:20:33, entry "), "{lines:?}");
     let reason = format!("shop/orders {}", lines[2].strip_prefix("Reason: it ").unwrap());
     for words in [open, ended, extent, lines[0], &reason, "since 11:20:33, entry "] {
         assert!(markdown.contains(words) && html.contains(words), "{words}");
