@@ -8,6 +8,7 @@ use crate::doctor::problems::ending::{EndingAct, EndingKind, ProblemEnding};
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::types::terms::ProblemObject;
 
+/// The end of one problem, which can also stand for the end of its incident.
 #[derive(Clone, Copy, Debug)]
 pub struct EndingView<'p> {
     problem: &'p Problem,
@@ -35,18 +36,20 @@ impl<'p> EndingView<'p> {
         let others = || incident.problems.iter().filter(|other| other.object_key() != last.object_key());
         let peers: Vec<_> = others().filter(|other| weight(other) == weight(last)).collect();
         let names_object = if peers.is_empty() {
-            others().any(|other| other.until.zip(last.until).is_some_and(|(own, end)| own.is_after(end)))
+            others().any(|other| ends_after(other, last))
         } else {
             peers.iter().any(|other| !view.holds_for(other))
         };
         Some(EndingView { names_object, ..view })
     }
 
+    /// Returns true if the other problem ended in the same way, and through the same acts.
     fn holds_for(self, other: &Problem) -> bool {
         let entries = |ending: &ProblemEnding| {
             [ending.act.as_ref().map(|act| act.at.index), ending.retry.as_ref().map(|act| act.at.index)]
         };
-        other.ending.as_ref().is_some_and(|own| own.kind == self.ending.kind && entries(own) == entries(self.ending))
+        let Some(ending) = &other.ending else { return false };
+        ending.kind == self.ending.kind && entries(ending) == entries(self.ending)
     }
 
     /// Returns true if the end of the other problem needs no sentence beside this one.
@@ -58,12 +61,22 @@ impl<'p> EndingView<'p> {
 
     /// Returns the statement with the moment of its act, and without a full stop. Times of `today` need no date.
     pub fn sentence(self, today: Option<Timestamp>) -> String {
+        self.as_sentence(self.clause(today))
+    }
+
+    /// Returns the statement with the moment of its act, to follow a label. Times of `today` need no date.
+    pub fn clause(self, today: Option<Timestamp>) -> String {
         self.words(|act| format!("{} ({})", act.text, act.at.words(today)))
     }
 
     /// Returns the statement without the moment of its act, and without a full stop.
     pub(crate) fn short_sentence(self) -> String {
-        self.words(|act| act.text.clone())
+        self.as_sentence(self.words(|act| act.text.clone()))
+    }
+
+    /// Capitalizes a clause, unless it begins with the name of the object.
+    fn as_sentence(self, clause: String) -> String {
+        if self.names_object && self.ending.recovered { clause } else { capitalized(&clause) }
     }
 
     fn words(self, describe: impl Fn(&EndingAct) -> String) -> String {
@@ -85,18 +98,22 @@ impl<'p> EndingView<'p> {
             EndingKind::NoAct => "recovered for an unknown reason".to_owned(),
         };
         match (self.names_object, recovered) {
-            (false, _) if *kind == EndingKind::Reconnected => format!("It {predicate}"),
-            (false, _) => capitalized(&predicate),
+            (false, _) if *kind == EndingKind::Reconnected => format!("it {predicate}"),
+            (false, _) => predicate,
             (true, true) => format!("{} {predicate}", self.problem.object_name()),
-            (true, false) => format!("The problem of {} {predicate}", self.problem.object_name()),
+            (true, false) => format!("the problem of {} {predicate}", self.problem.object_name()),
         }
     }
 
-    /// `when`, or `2 s after`.
+    /// Returns the words that relate the end to an act: `when`, or `2 s after`.
     fn delay(self, act: &EndingAct) -> String {
         let Some(until) = self.problem.until.filter(|until| until.index > act.at.index) else {
             return "when".to_owned();
         };
         until.since(act.at).map_or_else(|| "after".to_owned(), |nanos| format!("{} after", time_span(nanos)))
     }
+}
+
+fn ends_after(problem: &Problem, other: &Problem) -> bool {
+    matches!((problem.until, other.until), (Some(end), Some(other_end)) if end.is_after(other_end))
 }

@@ -1,4 +1,4 @@
-//! The problems that somebody asked for, in the order in which to read them.
+//! The report of a diagnosis. It has the problems that somebody asked for, in the order in which to read them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -8,14 +8,11 @@ use serde::{Serialize, Serializer};
 use super::command_source::{CommandEvidence, CommandSource};
 use super::gate_verdict::GateVerdict;
 use super::next::operation_history;
-use super::summary::JobCondition;
+use super::summary::{JobCondition, StatusWords};
 use crate::audit::fault::Fault;
-use crate::cluster::acts::Subject;
-use crate::cluster::acts::object::ObjectKind;
 use crate::cluster::coverage::CoverageLimits;
 use crate::cluster::health::Mark;
 use crate::doctor::advice::final_pass;
-use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::CheckId;
 use crate::doctor::incidents::{self, Incident, IncidentSummary};
 use crate::doctor::problems::identity::assign_ids;
@@ -24,17 +21,14 @@ use crate::doctor::problems::output::RolledBackOutput;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::wrong_count;
 use crate::doctor::status::stops::JobStop;
-use crate::doctor::types::terms::ProblemObject;
-use crate::evidence::EvidenceError;
 use crate::evidence::coverage::PartialSource;
-use crate::query::filter::{EntryType, Facts, Filter, JobFact, carried};
 use crate::replay::Replay;
-use crate::types::{Index, JobKey, Term};
+use crate::types::{Index, JobKey};
 
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct DoctorReport {
-    /// No problem can hide in missing or unreadable entries, or in missing tables.
+    /// True if no problem can hide in missing or unreadable entries, or in missing tables.
     pub complete: bool,
     /// What a printed state has left unchecked.
     #[doc(hidden)]
@@ -53,7 +47,7 @@ pub struct DoctorReport {
     pub(crate) stops: Vec<JobStop>,
     /// The jobs with repeated problems that somebody has since stopped, purged or scaled to 0.
     pub(crate) taken_down: BTreeSet<JobKey>,
-    /// Those of all problems, also of the ones that were removed since.
+    /// The incidents of all problems, including the problems that a filter has since removed.
     incidents: Vec<IncidentSummary>,
     evidence: CommandEvidence,
 }
@@ -62,6 +56,9 @@ pub struct DoctorReport {
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct SubjectAnswer {
     /// What is true of the job or node that was asked about, if it has no open problem.
+    #[serde(skip)]
+    pub status: Option<StatusWords>,
+    /// The words of `status` as one sentence, without a full stop.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub summary: Option<String>,
     /// Sentences about the tasks and allocations of the job that was asked about, if no rule explains its state.
@@ -70,10 +67,10 @@ pub struct SubjectAnswer {
     /// The one of `facts` that only says why Nomad stopped an allocation of a job that is healthy.
     #[serde(skip)]
     pub routine_fact: Option<String>,
-    /// The question has named a job.
+    /// True if the question has named a job.
     #[serde(skip)]
     pub(super) is_about_job: bool,
-    /// The facts show what the job waits for.
+    /// True if the facts show what the job waits for.
     #[serde(skip)]
     pub(super) do_facts_answer: bool,
     /// The state of the job that was asked about.
@@ -91,6 +88,13 @@ pub struct SubjectAnswer {
     /// What the named job's previous version printed, if it was rolled back and somebody has asked a cluster for that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rolled_back: Option<RolledBackOutput>,
+}
+
+impl SubjectAnswer {
+    pub(super) fn set_status(&mut self, status: StatusWords) {
+        self.summary = Some(status.to_string());
+        self.status = Some(status);
+    }
 }
 
 impl Serialize for DoctorReport {
@@ -113,7 +117,7 @@ impl Serialize for DoctorReport {
 }
 
 impl DoctorReport {
-    /// `faults` are those of the audit. Suggested commands get `path`.
+    /// Builds a report of the problems and of the audit's `faults`. Its suggested commands name `path`.
     pub fn new(mut problems: Vec<Problem>, faults: &[Fault], at: Mark, complete: bool, path: &Path) -> Self {
         problems.extend(faults.iter().map(wrong_count::problem));
         assign_ids(&mut problems);
@@ -177,11 +181,11 @@ impl DoctorReport {
         }
     }
 
-    /// The open problems, or the resolved ones, by incident. Open incidents are ranked by loss.
+    /// Groups the open problems, or else the resolved ones, by incident. Open incidents are ranked by loss.
     pub fn incidents(&self, open: bool) -> Vec<Incident<'_>> {
         let mut members = by_incident(self.problems.iter().filter(|problem| problem.open == open));
         let mut incidents: Vec<_> =
-            self.incidents.iter().filter_map(|one| Some(one.with(members.remove(&*one.id)?))).collect();
+            self.incidents.iter().filter_map(|summary| Some(summary.with(members.remove(&*summary.id)?))).collect();
         incidents.extend(members.into_values().flatten().map(Incident::alone));
         self.drop_repeated_problems(&mut incidents);
         if !open {
@@ -190,7 +194,7 @@ impl DoctorReport {
         incidents
     }
 
-    /// Each incident once, with all its listed problems: the open incidents by rank, then the others by start.
+    /// Returns each incident with all its listed problems: the open incidents by rank, then the others by start.
     pub(crate) fn whole_incidents(&self) -> Vec<Incident<'_>> {
         let mut members = by_incident(self.problems.iter());
         let whole = self.incidents.iter().filter_map(|summary| {
@@ -198,12 +202,12 @@ impl DoctorReport {
             incident.problems.sort_by_key(|problem| !problem.open);
             Some(incident)
         });
-        let mut incidents: Vec<_> = whole.into_iter().collect();
+        let mut incidents: Vec<_> = whole.collect();
         self.drop_repeated_problems(&mut incidents);
         incidents
     }
 
-    /// The `incidents` of the JSON document: each that has a listed problem.
+    /// Returns the incidents that have a listed problem, for the key `incidents` of the JSON document.
     #[doc(hidden)]
     pub fn listed_incidents(&self) -> impl Serialize {
         #[derive(Serialize)]
@@ -225,10 +229,11 @@ impl DoctorReport {
         self.problems.iter().filter(self.distinct_filter())
     }
 
+    /// Returns a test that rejects the ended problem of a run if a problem of its parent continues it.
     fn distinct_filter(&self) -> impl Fn(&&Problem) -> bool {
         let of_parents = self.problems.iter().filter(|problem| problem.check == CheckId::RunsFailing.name());
         let by_start: BTreeMap<_, _> =
-            of_parents.map(|own| ((&own.namespace, &own.object, own.since.index), own)).collect();
+            of_parents.map(|parent| ((&parent.namespace, &parent.object, parent.since.index), parent)).collect();
         move |problem| {
             let Some(until) = problem.until else { return true };
             let [first, last] = [Index(0), until.index].map(|entry| (&problem.namespace, &problem.object, entry));
@@ -244,26 +249,6 @@ impl DoctorReport {
             !incident.problems.is_empty()
         });
     }
-
-    /// Keeps the problems that match. `index`, `term` and `type` are those of a problem's first entry, and `by` is the
-    /// sender of its cause. Without a replay, terms, types and statuses are unknown.
-    pub fn filter(&mut self, filter: &Filter, replay: Option<&Replay>) -> Result<(), EvidenceError> {
-        if filter.is_empty() {
-            return Ok(());
-        }
-        for problem in std::mem::take(&mut self.problems) {
-            if let Some(ProblemCause { by: Some(name), accessor, .. }) = &problem.cause {
-                filter.learn_sender(name, accessor.as_deref());
-            }
-            let facts = facts(&problem, replay)?;
-            let last = replay.map_or(self.at.index, Replay::last);
-            let is_subject = filter.subject().is_some_and(|subject| is_about(&problem, subject));
-            if filter.matches(&facts, last) || is_subject {
-                self.problems.push(problem);
-            }
-        }
-        Ok(())
-    }
 }
 
 fn by_incident<'p>(problems: impl Iterator<Item = &'p Problem>) -> BTreeMap<&'p str, Vec<&'p Problem>> {
@@ -272,84 +257,4 @@ fn by_incident<'p>(problems: impl Iterator<Item = &'p Problem>) -> BTreeMap<&'p 
         members.entry(&problem.incident).or_default().push(problem);
     }
     members
-}
-
-/// The kind of the problems that an object of this kind can have.
-fn problem_kind(kind: ObjectKind) -> Option<ProblemObject> {
-    Some(match kind {
-        ObjectKind::CsiVolume | ObjectKind::HostVolume => ProblemObject::Volume,
-        ObjectKind::CsiPlugin => ProblemObject::Plugin,
-        ObjectKind::Service => ProblemObject::Service,
-        ObjectKind::Variable => ProblemObject::Variable,
-        ObjectKind::Token => ProblemObject::Token,
-        ObjectKind::SchedulerConfig => ProblemObject::Scheduler,
-        _ => return None,
-    })
-}
-
-/// Whether a check looks at objects of this kind, or at what they contain.
-pub(crate) fn is_examined(kind: ObjectKind) -> bool {
-    kind == ObjectKind::Namespace || problem_kind(kind).is_some()
-}
-
-/// Whether it is a problem of this token, volume or the like. A filter knows those of jobs and nodes.
-fn is_about(problem: &Problem, subject: &Subject) -> bool {
-    match subject {
-        Subject::Token(accessor, name) => {
-            problem.object_kind == ProblemObject::Token && [accessor, name].contains(&&problem.object)
-        }
-        Subject::Object(object) if object.kind == ObjectKind::Namespace => {
-            problem.namespace.as_deref() == Some(&*object.key.id)
-        }
-        Subject::Object(object) if object.kind == ObjectKind::SchedulerConfig => {
-            problem.object_kind == ProblemObject::Scheduler
-        }
-        Subject::Object(object) => {
-            Some(problem.object_kind) == problem_kind(object.kind)
-                && problem.namespace.as_deref().unwrap_or_default() == &*object.key.namespace
-                && [&*object.name, &*object.key.id].contains(&&*problem.object)
-        }
-        _ => false,
-    }
-}
-
-fn facts<'p>(problem: &'p Problem, replay: Option<&'p Replay>) -> Result<Facts<'p>, EvidenceError> {
-    let index = problem.since.index;
-    let mut facts = Facts::of(index, Term(0), EntryType::Snapshot);
-    if let Some(replay) = replay.filter(|replay| replay.evidence.log.bounds().is_some_and(|log| log.0 <= index)) {
-        replay.evidence.log.entries(index..=index, &mut |record| {
-            (facts.term, facts.kind) = (record.term, carried::facts(&record).0.kind);
-        })?;
-    }
-    let ids = |ids: &'p [String]| ids.iter().map(Into::into).collect();
-    let evidence = &problem.evidence;
-    facts.allocs = ids(&evidence.allocations);
-    facts.evals = ids(&evidence.evaluations);
-    facts.nodes = ids(&evidence.nodes);
-    facts.deployments = ids(&evidence.deployments);
-    facts.sender =
-        problem.cause.as_ref().and_then(|cause| cause.accessor.as_ref().or(cause.by.as_ref())).map(Into::into);
-    for job in problem.providing_jobs() {
-        let namespace = Some((*job.namespace).into());
-        facts.add_job(JobFact {
-            namespace,
-            job: Some((*job.id).into()),
-            parent: Some("".into()),
-            ..JobFact::default()
-        });
-    }
-    let Some(namespace) = problem.namespace.as_deref() else { return Ok(facts) };
-    let in_namespace = JobFact { namespace: Some(namespace.into()), ..JobFact::default() };
-    if problem.object_kind != ProblemObject::Job {
-        facts.add_job(in_namespace);
-        return Ok(facts);
-    }
-    let is_about_children = !evidence.jobs.is_empty() || problem.check == Problem::WRONG_COUNT;
-    let parent = if is_about_children { &*problem.object } else { "" };
-    for id in evidence.jobs.iter().chain([&problem.object]) {
-        let job = replay.and_then(|replay| replay.state().job(&JobKey::new(namespace, &**id)));
-        let status = job.map(|job| job.status.as_str().into());
-        facts.add_job(JobFact { job: Some(id.into()), parent: Some(parent.into()), status, ..in_namespace.clone() });
-    }
-    Ok(facts)
 }
