@@ -15,7 +15,7 @@ use raftscope::audit::report::{AuditReport, FailOn};
 use raftscope::audit::words::job_name;
 use raftscope::cluster::words::first_of;
 use raftscope::query::filter::JobFact;
-use raftscope::render::text::visible;
+use raftscope::render::card::Card;
 use raftscope::support::encoding::decode_text;
 use raftscope::types::JobKey;
 use serde::{Deserialize, Serialize};
@@ -182,21 +182,21 @@ fn save(baseline: &Baseline, path: &Path) -> std::io::Result<()> {
 }
 
 /// Returns a paragraph with the jobs that the baseline excuses, and the counts that fail because it lacks them.
-pub fn comparison(faults: &[&Fault], fail_on: FailOn) -> String {
+pub fn comparison(faults: &[&Fault], fail_on: FailOn) -> Card {
     let mut known: BTreeSet<_> = faults.iter().filter(|fault| fault.known).map(|fault| fault.key()).collect();
     let mut new = BTreeSet::new();
     for fault in faults.iter().filter(|fault| fail_on.fails_by(fault)) {
         known.remove(&fault.key());
         new.extend(fault.findings.iter().filter(|finding| !finding.known).map(Fingerprint::of));
     }
-    let mut text = String::new();
+    let mut card = Card::default();
     for (label, names) in [
         ("In the baseline", known.iter().map(job_name).collect::<Vec<_>>()),
         ("New since the baseline", new.iter().map(Fingerprint::words).collect::<Vec<_>>()),
     ] {
         if !names.is_empty() {
-            text += &format!("{label}: {}\n", visible(&names.join(", ")));
+            card.sentences(format!("{label}: {}", names.join(", ")));
         }
     }
-    if text.is_empty() { text } else { text + "\n" }
+    card
 }

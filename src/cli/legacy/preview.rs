@@ -6,6 +6,7 @@ use raftscope::audit::remedy;
 use raftscope::audit::words::job_name;
 use raftscope::fsm::row::{GroupSummary, Summary};
 use raftscope::query::questions::timeline::JobView;
+use raftscope::render::card::Card;
 use raftscope::replay::{OlderState, Replay, Replayed, Subscriber};
 use raftscope::run::auditor::AuditAnswer;
 use raftscope::types::JobKey;
@@ -47,22 +48,21 @@ impl ReconcilePreview {
         Ok(preview)
     }
 
-    pub fn text(&self) -> String {
+    pub fn card(&self) -> Card {
         let what = if self.jobs.is_empty() { "no count" } else { "these counts:" };
-        let mut text = String::new();
-        if let Some(older) = self.older_state {
-            text += &format!("This preview does not show the present, because {older}.\n");
-        }
-        text += &format!("`nomad system reconcile summaries` would change {what}\n");
+        let mut card = Card::new(format!("`nomad system reconcile summaries` would change {what}"));
         for RecountedJob { namespace, job, now, then } in &self.jobs {
             let words = |view: &JobView| match view.children {
                 Some(children) if now.children != then.children && then.children.is_some() => counts(children),
                 _ => groups(view),
             };
             let name = job_name(&JobKey::new(namespace.clone(), job.clone()));
-            text += &format!("    {name}: from {} to {}\n", words(now), words(then));
+            card.sentences(format!("{name}: from {} to {}", words(now), words(then)));
         }
-        text + "\n"
+        if let Some(older) = self.older_state {
+            card.sentences(format!("This preview does not show the present, because {older}."));
+        }
+        card
     }
 }
 

@@ -11,12 +11,10 @@ use raftscope::error::Error;
 use raftscope::query::history::SecretValues;
 use raftscope::render::card::{self, Card};
 use raftscope::render::table::StreamedRow;
-use raftscope::render::text::{brief, hanging, visible};
 use raftscope::render::{self, Field, Format, JsonRow, RowWriter, Style};
 use raftscope::replay::Replay;
 use raftscope::support::jq::Program;
 use serde::Serialize;
-use unicode_width::UnicodeWidthStr;
 
 use crate::cli::args::flags::group;
 use crate::cli::output::json_out::JsonOut;
@@ -194,23 +192,6 @@ impl Output {
     /// Prints a row of a command that follows a server, with `last_cell` at its end.
     pub fn streamed_row(&self, row: StreamedRow<'_>, last_cell: &str) -> Result<(), Error> {
         self.ready_text(&row.ending_with(last_cell))
-    }
-
-    /// Prints lines fitted to the terminal, where IDs and times are shortened.
-    pub fn text(&self, text: &str) -> Result<(), Error> {
-        if self.style.width.is_some() { self.exact_text(&brief(text)) } else { self.exact_text(text) }
-    }
-
-    /// Prints lines fitted to the terminal, without shortening IDs and times. Use it for text that people copy.
-    pub fn exact_text(&self, text: &str) -> Result<(), Error> {
-        let mut out = self.stdout();
-        for line in text.lines() {
-            let line = visible(line);
-            let fits = self.style.width.is_none_or(|width| line.width() <= width);
-            let lines = if fits { line.into() } else { hanging(&line, self.style.width).join("\n") };
-            writeln!(out, "{lines}").map_err(Error::Output)?;
-        }
-        out.flush().map_err(Error::Output)
     }
 
     /// Prints text that is laid out already.

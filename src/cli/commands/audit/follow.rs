@@ -234,13 +234,17 @@ impl<'o> FindingLines<'o> {
         }
         text.cards.push(updates);
         if report.has_baseline {
-            text.cards.push(Card::of_sentences(baseline::comparison(&new_faults, fail_on).lines()));
+            text.cards.push(baseline::comparison(&new_faults, fail_on));
         }
         text.add_faults(new_faults);
 
         let mut others: Vec<_> = report.findings.iter().filter(|finding| self.feed.is_new(finding)).collect();
         let folded_refusals = self.refusals.fold(&mut others, Instant::now());
         text.add_findings(others, true);
+        // A later answer must not run into a card of this one.
+        if text.cards.iter().skip(1).any(|card| !card.is_empty()) {
+            text.cards.push(Card::blank_line());
+        }
         text.cards.push(Card::of_sentences(folded_refusals));
         text.cards
     }

@@ -69,7 +69,7 @@ pub struct AuditCommand {
     #[arg(long)]
     pub(super) exit_zero: bool,
     /// Exit with 1 if a count is wrong `now`, if one was `ever` wrong, or only if a fault is `new` to the ledger of --db.
-    /// A Dead that is only low after a purge is harmless, and does not count.
+    /// After a purge, Dead can be too low. That is harmless, and does not fail the audit.
     #[arg(long, value_name = "WHEN", default_value = "now")]
     pub(super) fail_on: FailOn,
     /// Save the results to this ledger, which is a SQLite file. An existing ledger of the same cluster is extended.

@@ -40,17 +40,19 @@ impl AuditCommand {
         let fail_on = self.fail_on;
         match output.style.format {
             Format::Table => {
+                let mut cards = Vec::new();
                 if let Some(preview) = preview {
-                    output.exact_text(&preview.text())?;
+                    cards.push(preview.card());
                 }
                 if report.has_baseline {
                     let faults: Vec<_> = answer.report().faults.iter().collect();
-                    output.exact_text(&baseline::comparison(&faults, fail_on))?;
+                    cards.push(baseline::comparison(&faults, fail_on));
                 }
                 let explains_all = self.all || self.selection.name.is_some();
                 let options =
                     TextOptions { fail_on, lists_all: self.all, explains_all, is_verbose: reporter.is_verbose() };
-                output.cards(&text::report(answer, options))
+                cards.extend(text::report(answer, options));
+                output.cards(&cards)
             }
             Format::Json => output.document(&AuditDocument { answer: AnswerJson::new(answer), preview }),
             Format::Ndjson => {

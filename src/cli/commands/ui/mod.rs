@@ -29,8 +29,8 @@ use crate::cli::output::terminal::Reporter;
   raftscope ui --until 03:12 server/raft
   # Browse a backup.
   raftscope ui backup.snap",
-    after_help = "`ui` takes the pages from the `nomad` program, which must be installed. It serves them on 127.0.0.1 \
-                  until you press Ctrl-C."
+    after_help = "`ui` starts an empty Nomad agent to get the pages, so the `nomad` program must be installed. It serves \
+                  them on 127.0.0.1 until you press Ctrl-C."
 )]
 pub struct UiCommand {
     #[command(flatten)]
