@@ -141,6 +141,11 @@ finding_enum! {
 }
 
 impl Rule {
+    /// Returns true for the one mechanism that usually begins with a leader election.
+    pub(crate) fn follows_election(self) -> bool {
+        self == Rule::RegisterWithStatus
+    }
+
     /// Returns the public issue number of the bug in Nomad, with the releases that have it.
     pub fn known_bug(self) -> Option<&'static str> {
         match self {

@@ -184,6 +184,9 @@ impl FindingList<'_> {
             }
         }
         self.faults.retain(|_, faults| !faults.is_empty());
+        if !healed.is_empty() {
+            self.steps.retain(|_, steps| !steps.is_empty());
+        }
         healed
     }
 }

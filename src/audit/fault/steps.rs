@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use foldhash::HashMap;
 
+use crate::entry::message_type::{number_of, numbers};
 use crate::fsm::id::Word;
 use crate::fsm::row::Children;
 use crate::replay::clock::EntryRef;
@@ -91,7 +92,8 @@ impl ParentSteps {
         if counts.is_none() || (moves.is_none() && before == counts) {
             return;
         }
-        if moves.is_none() && before.is_none() {
+        // Only a reconcile is known to be a change if the earlier counts are not.
+        if moves.is_none() && before.is_none() && number_of(&at.entry) != Some(numbers::RECONCILE) {
             self.has_restarted = true;
             return;
         }
@@ -138,8 +140,9 @@ impl ParentSteps {
         self.counts
     }
 
-    pub fn has_kept_steps(&self) -> bool {
-        !self.kept.is_empty()
+    /// Returns true if the parent has no counts, and no fault needs any of its steps.
+    pub fn is_empty(&self) -> bool {
+        self.counts.is_none() && self.kept.is_empty() && self.last_change.is_none()
     }
 
     /// Returns the kept steps and the last change.

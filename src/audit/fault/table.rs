@@ -226,10 +226,10 @@ fn comparable_step<'s>(fault: &Fault, steps: &'s BTreeMap<Index, CountStep>, fir
     earlier.next_back()
 }
 
-/// Returns the election after which registrations began to carry a status. No other mechanism has to do with elections.
+/// Returns the election after which registrations began to carry a status.
 fn explaining_election<'f>(fault: &'f Fault, before: Option<&CountStep>) -> Option<&'f EntryRef> {
     let election = &fault.leader_change.as_ref()?.at;
     let follows_right_registration =
         before.is_none_or(|step| !step.registers_child() || step.at.index < election.index);
-    (first_rule(fault) == Some(Rule::RegisterWithStatus) && follows_right_registration).then_some(election)
+    (first_rule(fault).is_some_and(Rule::follows_election) && follows_right_registration).then_some(election)
 }

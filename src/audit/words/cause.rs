@@ -140,9 +140,12 @@ pub(super) fn proof_clause(proof: &CauseProof) -> String {
     format!("the count is correct in a replay with \"{}\"", proof.altered)
 }
 
-/// Returns a sentence about the last election before the fault. Only one mechanism has to do with elections.
+/// Returns a sentence about the last election before the fault, if that can explain the cause.
 pub(super) fn election(cause: &FaultCause, fault: &Fault) -> Option<String> {
     let index = fault.leader_change.as_ref()?.at.index;
-    (cause.first.rule == Rule::RegisterWithStatus)
+    cause
+        .first
+        .rule
+        .follows_election()
         .then(|| format!("It usually follows a leader election; the last one was at entry {index}."))
 }

@@ -5,7 +5,7 @@
 use super::cause::{self, has_same_causes, is_unknown};
 use super::names::JobNames;
 use super::period::{dated_count, period_without_negatives};
-use super::repair::{RepairAdvice, commit_warning};
+use super::repair::RepairAdvice;
 use super::rows::{self, EntryLine};
 use super::{list, repeated_negatives, wrong_counts};
 use crate::audit::answer::AuditAnswer;
@@ -26,10 +26,36 @@ pub struct FaultFacts {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FaultFact {
+    pub kind: FactKind,
     pub label: &'static str,
     pub text: String,
     /// A command that follows the text.
     pub command: Option<&'static str>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FactKind {
+    Period,
+    Cause,
+    Proof,
+    Negative,
+    Bug,
+    Repair,
+    Note,
+}
+
+impl FactKind {
+    fn label(self) -> &'static str {
+        match self {
+            FactKind::Period => "Since",
+            FactKind::Cause => "Cause",
+            FactKind::Proof => "Proof",
+            FactKind::Negative => "Negative",
+            FactKind::Bug => "Bug",
+            FactKind::Repair => "Repair",
+            FactKind::Note => "Note",
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,14 +99,19 @@ impl<'a> FaultDescriber<'a> {
         format!("{} ({entries})", self.headline(fault))
     }
 
-    /// Returns true unless a fault with the same causes has been described.
-    pub fn has_new_cause(&self, fault: &Fault) -> bool {
-        !self.explained.iter().any(|earlier| has_same_causes(earlier, fault))
+    /// Returns true unless the description of an earlier fault has this one's mechanism and advice.
+    pub fn needs_description(&self, fault: &Fault) -> bool {
+        self.explained_like(fault).is_none() || self.answer.scoped_verdict().commit_warning(fault).is_some()
+    }
+
+    fn explained_like(&self, fault: &Fault) -> Option<&'a Fault> {
+        self.explained.iter().copied().find(|earlier| {
+            has_same_causes(earlier, fault) && earlier.wrong_now == fault.wrong_now && earlier.remedy == fault.remedy
+        })
     }
 
     pub fn describe(&mut self, fault: &'a Fault, detail: FaultDetail) -> FaultFacts {
-        let is_alike = |earlier: &&Fault| has_same_causes(earlier, fault) && earlier.remedy == fault.remedy;
-        let like = self.explained.iter().copied().find(is_alike);
+        let like = self.explained_like(fault);
         if like.is_none() {
             self.explained.push(fault);
         }
@@ -89,7 +120,7 @@ impl<'a> FaultDescriber<'a> {
             FaultDetail::Usual | FaultDetail::All => FaultTable::of(fault, self.answer.steps.of(&fault.key())),
         };
         let mut facts = FactList { describer: self, fault, like, table: table.as_ref(), detail, facts: Vec::new() };
-        facts.add(if fault.until.is_some() { "When" } else { "Since" }, period_without_negatives(fault).to_string());
+        facts.add_period();
         facts.add_causes();
         facts.add_negatives();
         if detail != FaultDetail::Brief {
@@ -113,27 +144,36 @@ struct FactList<'f> {
 }
 
 impl FactList<'_> {
-    fn add(&mut self, label: &'static str, text: String) {
-        self.facts.push(FaultFact { label, text, command: None });
+    fn add(&mut self, kind: FactKind, text: String) {
+        self.add_as(kind, kind.label(), text);
+    }
+
+    fn add_as(&mut self, kind: FactKind, label: &'static str, text: String) {
+        self.facts.push(FaultFact { kind, label, text, command: None });
+    }
+
+    fn add_period(&mut self) {
+        let label = if self.fault.until.is_some() { "When" } else { FactKind::Period.label() };
+        self.add_as(FactKind::Period, label, period_without_negatives(self.fault).to_string());
     }
 
     fn add_causes(&mut self) {
         let fault = self.fault;
         if fault.causes.is_empty() {
-            self.add("Cause", cause::without_cause(fault));
+            self.add(FactKind::Cause, cause::without_cause(fault));
         }
         for cause in &fault.causes {
             let is_counted = self.table.is_some_and(|table| table.accounts_for(cause));
             let recurrence = if is_counted { String::new() } else { cause::recurrence(cause) };
-            self.add("Cause", format!("{}{recurrence}", self.cause_text(cause)));
+            self.add(FactKind::Cause, format!("{}{recurrence}", self.cause_text(cause)));
             if let Some(proof) = &cause.first.proof {
-                self.add("Proof", cause::proof_clause(proof));
+                self.add(FactKind::Proof, cause::proof_clause(proof));
             }
         }
         if let Some(sentence) = cause::without_recount(fault)
             && self.like.is_none()
         {
-            self.add("Note", sentence.to_owned());
+            self.add(FactKind::Note, sentence.to_owned());
         }
     }
 
@@ -163,14 +203,14 @@ impl FactList<'_> {
         negatives.sort_by_key(|finding| finding.at.index);
         for finding in negatives {
             if let Some(text) = self.negative_text(finding) {
-                self.add("Negative", text);
+                self.add(FactKind::Negative, text);
             }
         }
         let answer = self.describer.answer;
         if self.detail == FaultDetail::All {
             let may_lack_some = !answer.report().complete || !answer.scoped_verdict().omissions().is_empty();
             if let Some(sentence) = repeated_negatives(fault, may_lack_some) {
-                self.add("Again", sentence);
+                self.add_as(FactKind::Negative, "Again", sentence);
             }
         }
     }
@@ -213,33 +253,33 @@ impl FactList<'_> {
             {
                 // A table has the election if it explains the fault.
                 match cause::election(cause, self.fault) {
-                    Some(election) if self.table.is_none() => self.add("Bug", format!("{bug}. {election}")),
-                    _ => self.add("Bug", bug.to_owned()),
+                    Some(election) if self.table.is_none() => self.add(FactKind::Bug, format!("{bug}. {election}")),
+                    _ => self.add(FactKind::Bug, bug.to_owned()),
                 }
             }
         }
     }
 
     fn add_repair(&mut self) {
-        let Some(RepairAdvice { preparation, command, mut notes }) = RepairAdvice::of(self.fault) else { return };
+        let Some(RepairAdvice { preparation, command, mut notes }) =
+            RepairAdvice::of(self.fault, &self.describer.names)
+        else {
+            return;
+        };
         if let Some(like) = self.like {
-            self.add("Repair", format!("the same as for {}", self.describer.names.of(&like.key())));
+            self.add(FactKind::Repair, format!("the same as for {}", self.describer.names.of(&like.key())));
             notes.clear();
         } else if command.is_some() {
             let text = preparation.map(|preparation| format!("{preparation}, then run")).unwrap_or_default();
-            self.facts.push(FaultFact { label: "Repair", text, command });
+            self.facts.push(FaultFact { kind: FactKind::Repair, label: FactKind::Repair.label(), text, command });
         } else {
-            self.add("Repair", std::mem::take(&mut notes).join(" "));
+            self.add(FactKind::Repair, std::mem::take(&mut notes).join(" "));
         }
-        // No server has a newer copy of a log that somebody has edited.
-        if !self.describer.answer.scope.json_log.is_edited
-            && !self.fault.is_harmless()
-            && let Some(warning) = commit_warning(self.fault)
-        {
+        if let Some(warning) = self.describer.answer.scoped_verdict().commit_warning(self.fault) {
             notes.push(warning);
         }
         if !notes.is_empty() {
-            self.add("Note", notes.join(" "));
+            self.add(FactKind::Note, notes.join(" "));
         }
     }
 }

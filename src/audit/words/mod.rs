@@ -67,10 +67,7 @@ impl FaultWords {
             explanation.push(sentence.to_owned());
         }
         let mut remedy = remedy(fault);
-        if !remedy.is_empty()
-            && !fault.is_harmless()
-            && let Some(warning) = commit_warning(fault)
-        {
+        if let Some(warning) = commit_warning(fault) {
             remedy.push(warning);
         }
         FaultWords { headline, since, explanation, remedy }

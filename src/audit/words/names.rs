@@ -17,8 +17,10 @@ pub struct JobNames {
 impl JobNames {
     pub fn in_report(report: &AuditReport) -> Self {
         let of_faults = report.faults.iter().map(|fault| fault.key());
+        let of_remedies =
+            report.faults.iter().filter_map(|fault| fault.remedy.as_ref()).flat_map(|remedy| &remedy.breaks);
         let mut by_name: BTreeMap<String, BTreeSet<JobKey>> = BTreeMap::new();
-        for job in of_faults.chain(report.findings.iter().filter_map(named_job)) {
+        for job in of_faults.chain(of_remedies.cloned()).chain(report.findings.iter().filter_map(named_job)) {
             by_name.entry(job_name(&job)).or_default().insert(job);
         }
         JobNames { ambiguous: by_name.into_values().filter(|jobs| jobs.len() > 1).flatten().collect() }

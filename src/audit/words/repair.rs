@@ -1,6 +1,7 @@
 //! Says what to do about a fault.
 
-use super::{job_name, list};
+use super::list;
+use super::names::JobNames;
 use crate::audit::fault::Fault;
 use crate::audit::finding::Rule;
 use crate::audit::remedy::{self, Remedy, RemedyCheck};
@@ -25,7 +26,7 @@ pub(super) struct RepairAdvice {
 
 impl RepairAdvice {
     /// Returns `None` if the fault has healed, or if no remedy could be checked.
-    pub fn of(fault: &Fault) -> Option<Self> {
+    pub fn of(fault: &Fault, names: &JobNames) -> Option<Self> {
         if fault.wrong_now && fault.is_harmless() {
             return Some(RepairAdvice { preparation: None, command: None, notes: vec![HARMLESS.to_owned()] });
         }
@@ -33,7 +34,7 @@ impl RepairAdvice {
         Some(match checked {
             RemedyCheck::Repairs => RepairAdvice::to_run(remedy, fault),
             RemedyCheck::BreaksOthers => {
-                let jobs = list(breaks.iter().map(job_name), "and");
+                let jobs = list(breaks.iter().map(|job| names.of(job)), "and");
                 let reason = format!("Do not run `{command}` now: the counts of {jobs} would be wrong after it.");
                 RepairAdvice::to_wait(remedy, reason)
             }
@@ -79,7 +80,9 @@ impl RepairAdvice {
 
 /// Returns the [`RepairAdvice`] for a fault as sentences.
 pub(crate) fn remedy(fault: &Fault) -> Vec<String> {
-    let Some(RepairAdvice { preparation, command, mut notes }) = RepairAdvice::of(fault) else { return Vec::new() };
+    let Some(RepairAdvice { preparation, command, mut notes }) = RepairAdvice::of(fault, &JobNames::default()) else {
+        return Vec::new();
+    };
     if let Some(command) = command {
         let first = preparation.map(|preparation| format!("{preparation}, then ")).unwrap_or_default();
         notes.insert(0, format!("To repair the count, {first}run `{command}`."));
@@ -125,7 +128,8 @@ pub(crate) fn unverified_remedy_of(fault: &Fault) -> Option<String> {
 pub(super) fn commit_warning(fault: &Fault) -> Option<String> {
     let index = fault.since.at.index;
     let is_unsure = fault.findings.first()?.committed == Some(Committed::Unknown);
-    is_unsure.then(|| {
+    let needs_repair = fault.remedy.is_some() && !fault.is_harmless();
+    (is_unsure && needs_repair).then(|| {
         format!(
             "But first look at a newer copy of the log: entry {index} is near the end of this one, and if it was never \
              committed, the cluster does not have this fault."

@@ -117,7 +117,9 @@ fn guilty_words(cause: &FaultCause, step: &CountStep, fault: &Fault) -> String {
         }
     };
     match &cause.first.by {
-        Some(sender) if is_first => format!("{action} by {sender:?}"),
+        // The sender did only what it asked for, and not what Nomad made of it.
+        Some(sender) if is_first && cause.first.rule == Rule::ParentRecreated => format!("{action} by {sender:?}"),
+        Some(sender) if is_first => format!("{action} (sent by {sender:?})"),
         _ => action,
     }
 }

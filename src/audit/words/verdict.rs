@@ -97,12 +97,16 @@ impl ScopedVerdict<'_> {
         }
     }
 
-    /// Removes the advice to look at a newer copy, if no server has such a log.
+    /// Returns the advice to look at a newer copy before a repair, unless no server has such a log.
+    pub(super) fn commit_warning(&self, fault: &Fault) -> Option<String> {
+        if self.scope.json_log.is_edited { None } else { commit_warning(fault) }
+    }
+
+    /// Removes the advice to look at a newer copy, if it does not apply to this evidence.
     pub fn fit_advice(&self, fault: &Fault, mut words: FaultWords) -> FaultWords {
-        if self.scope.json_log.is_edited
-            && let Some(warning) = commit_warning(fault)
-        {
-            words.remedy.retain(|sentence| *sentence != warning);
+        if self.commit_warning(fault).is_none() {
+            let warning = commit_warning(fault);
+            words.remedy.retain(|sentence| Some(sentence) != warning.as_ref());
         }
         words
     }

@@ -76,7 +76,11 @@ impl Card {
 
     /// Returns a card without a headline, for totals and caveats. Each item begins a line.
     pub fn of_sentences(lines: impl IntoIterator<Item = impl Into<Value>>) -> Self {
-        Card { parts: lines.into_iter().map(|line| Part::Sentences(line.into())).collect(), ..Card::default() }
+        let mut card = Card::default();
+        for line in lines {
+            card.sentences(line);
+        }
+        card
     }
 
     /// Returns a card that is only a blank line. At either end of a list, it sets the cards apart from other output.

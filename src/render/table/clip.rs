@@ -8,7 +8,6 @@ use unicode_width::UnicodeWidthStr;
 pub enum Clip {
     Start,
     Middle,
-    End,
 }
 
 impl Clip {
@@ -21,7 +20,6 @@ impl Clip {
         let head_room = match self {
             Clip::Start => 0,
             Clip::Middle => room / 2,
-            Clip::End => room,
         };
         // Keep the longest head and the longest tail that fit into their room.
         let splits = text.char_indices().filter_map(|(at, _)| text.split_at_checked(at));

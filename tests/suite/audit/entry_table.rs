@@ -53,6 +53,17 @@ fn check_tables(path: &Path) -> usize {
             });
             assert_eq!(shown, counts_in_timeline(&timeline, fault, row.index.0), "{path}: {row:?}");
         }
+        let is_of_job = |row: &&Value| row["namespace"] == *fault.namespace && row["job"] == *fault.parent;
+        // A snapshot can bring counts that no entry of the log leads to.
+        let ends_with_entry = timeline.iter().rfind(is_of_job).is_some_and(|row| row["entry"] != "snapshot");
+        let last_counts = counts_in_timeline(&timeline, fault, u64::MAX);
+        if let Some(last) = rows(lines).last()
+            && fault.wrong_now
+            && ends_with_entry
+            && last_counts[0].is_some()
+        {
+            assert_eq!(counts_in_timeline(&timeline, fault, last.index.0), last_counts, "{path}: {lines:#?}");
+        }
         let mut negatives = fault.findings.iter().filter(|f| f.kind == FindingKind::Negative && f.group.is_none());
         if let Some(negative) = negatives.find(|finding| finding.detail.is_some()) {
             assert!(rows(lines).any(|row| row.index == negative.at.index), "{path}: {lines:#?}");
@@ -70,7 +81,9 @@ fn check_tables(path: &Path) -> usize {
 
 #[test]
 fn the_tables_of_small_logs_agree_with_timeline_and_with_their_ledgers() {
-    for log in ["oracles/dispatch_running", "oracles/child_loses_parent", "compacted/purge/raft.tar.xz"] {
+    for log in
+        ["oracles/dispatch_running", "oracles/child_loses_parent", "compacted/reconcile-taken-for-a-repair.tar.xz"]
+    {
         assert!(check_tables(&fixture(log)) >= 2, "{log}");
     }
 }
@@ -81,6 +94,14 @@ fn the_tables_of_every_recording_agree_with_timeline_and_with_their_ledgers() {
     let mut paths = logs(&fixtures());
     paths.push(fixture("compacted/parts/random.tar.xz"));
     assert!(paths.iter().map(|path| check_tables(path)).sum::<usize>() > 400);
+}
+
+#[test]
+fn an_audit_that_continues_a_ledger_takes_the_older_rows_from_it() {
+    let dir = tempdir().unwrap();
+    let db = dir.path().join("ledger.db").display().to_string();
+    run_line(1, &format!("audit --db {db} reports/cause-from-older-copy-not-stored/older.tar.xz"));
+    snapshot!(run_line(1, &format!("audit --db {db} reports/cause-from-older-copy-not-stored/newer.tar.xz")));
 }
 
 #[test]

@@ -95,7 +95,7 @@ impl AuditedParent {
         // A parent that is gone with all its children must not take memory for ever.
         if counts.is_none() && self.account.is_empty() {
             steps.forget_changes();
-            if !steps.has_kept_steps() {
+            if steps.is_empty() {
                 findings.steps.remove(input.parent);
             }
         }

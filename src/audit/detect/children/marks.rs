@@ -1,6 +1,6 @@
 //! Decides which entries of a parent the table of its fault may need, while the log is still being read.
 //!
-//! These are the entries that `Fault::entries_to_mark` names once the fault is complete: its start and its end, the first
+//! They include the entries that `Fault::entries_to_mark` names once the fault is complete: its start and its end, the first
 //! two entries of each cause, and the first negative count of each counter.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -237,6 +237,7 @@ impl<'o> FindingLines<'o> {
             text.cards.push(baseline::comparison(&new_faults, fail_on));
         }
         text.add_faults(new_faults);
+        text.add_legend();
 
         let mut others: Vec<_> = report.findings.iter().filter(|finding| self.feed.is_new(finding)).collect();
         let folded_refusals = self.refusals.fold(&mut others, Instant::now());

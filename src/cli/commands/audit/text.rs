@@ -20,11 +20,13 @@ const MAX_UNLISTED_FAULTS: usize = 3;
 /// Without `--all`, a heading lists at most this many findings.
 const MAX_FINDINGS: usize = 5;
 
+const WHAT_HAPPENED: Heading = Heading::text("What happened");
+
 const ENTRY_HEADINGS: [Heading; 7] = [
     Heading::text(""),
     Heading::number("Index"),
     Heading::number("Term"),
-    Heading::text("What happened"),
+    WHAT_HAPPENED,
     Heading::number("Pending"),
     Heading::number("Running"),
     Heading::number("Dead"),
@@ -129,13 +131,13 @@ impl<'a> AuditCards<'a> {
             self.cards.push(list);
         }
         for fault in faults {
-            if has_list && !explains_all && !self.describer.has_new_cause(fault) {
+            if has_list && !explains_all && !self.describer.needs_description(fault) {
                 self.unexplained += 1;
                 continue;
             }
             let detail = if lists_all {
                 FaultDetail::All
-            } else if fault.wrong_now {
+            } else if fault.wrong_now || explains_all {
                 FaultDetail::Usual
             } else {
                 FaultDetail::Brief
@@ -170,9 +172,14 @@ impl<'a> AuditCards<'a> {
                     table.row(entry_cells(row));
                 }
                 EntryLine::Omitted(words) => {
-                    let mut cells = vec![Cell::default(); ENTRY_HEADINGS.len() - 1];
-                    cells.insert(3, Cell::toned(words, Tone::Dim));
-                    table.row(cells);
+                    let cell = |heading: Heading| {
+                        if heading.text == WHAT_HAPPENED.text {
+                            Cell::toned(&words, Tone::Dim)
+                        } else {
+                            Cell::default()
+                        }
+                    };
+                    table.row(ENTRY_HEADINGS.map(cell).into());
                 }
             }
         }
@@ -214,6 +221,11 @@ impl<'a> AuditCards<'a> {
     fn details(&self) -> String {
         let TextOptions { lists_all, is_verbose, .. } = self.options;
         self.answer.scoped_verdict().details_in(VerdictContext { lists_all, is_verbose })
+    }
+
+    /// Adds the legend alone, for an answer without totals.
+    pub fn add_legend(&mut self) {
+        self.cards.push(Card::of_sentences([self.with_legend(String::new()).trim_start()]));
     }
 
     /// Appends what a reader needs to know about the cards of the faults.

@@ -53,7 +53,7 @@ impl SpecCommand {
             }
         }
         let paths = write_jobs(&jobs, folder)?;
-        crate::cli::print_paged(commands(&jobs, &paths).as_bytes())?;
+        crate::cli::print(commands(&jobs, &paths).as_bytes())?;
         let noun = if jobs.len() == 1 { "job" } else { "jobs" };
         reporter.note(format!(
             "wrote {} {noun} as of entry {} to {}",

@@ -272,7 +272,7 @@ impl SpecCommand {
         reporter: &Reporter,
     ) -> Result<(), CommandError> {
         let text = self.text(spec, version, source, reporter)?;
-        crate::cli::print_paged(&text)?;
+        crate::cli::print(&text)?;
         if holds_marker(&String::from_utf8_lossy(&text)) {
             reporter.warn(
                 "the evidence was printed with hidden values, such as [Env#1]; replace them before you run the job",

@@ -66,7 +66,7 @@ impl StepReader {
         let CountRow { index, moved, counts } = row;
         let is_of_state = moved.is_none() && snapshots.contains(&index);
         if is_of_state || self.entry.as_ref().is_none_or(|entry| entry.index != index) {
-            self.finish_entry();
+            self.finish_entry(conn)?;
             self.mark_entries_without_rows(conn, index.prev())?;
         }
         if is_of_state {
@@ -81,14 +81,17 @@ impl StepReader {
         Ok(())
     }
 
-    fn finish_entry(&mut self) {
-        let Some(EntryRows { index, moves, counts }) = self.entry.take() else { return };
-        let at = EntryRef { index, ..EntryRef::default() };
+    fn finish_entry(&mut self, conn: &Connection) -> Sqlite<()> {
+        let Some(EntryRows { index, moves, counts }) = self.entry.take() else { return Ok(()) };
+        // The type of an entry matters only where the counts become known, so most entries need not be read.
+        let entry = if self.steps.counts().is_none() { store::entry::get(conn, index)? } else { None };
+        let at = entry.map_or_else(|| EntryRef { index, ..EntryRef::default() }, |entry| entry.to_ref());
         let moves = moves.into_iter().map(|moved| (moved.id, StatusChange { from: moved.old, to: moved.new }));
         self.steps.record(&at, ChildMoves::of(moves), counts);
         if self.marks.remove(&index) {
             self.steps.mark(&at);
         }
+        Ok(())
     }
 
     /// Marks the entries up to `last` that changed no count. The earlier counts hold only if the ledger has followed them
@@ -106,7 +109,7 @@ impl StepReader {
 
     /// Returns the kept steps with the terms and types of their entries, without those whose entries the ledger lacks.
     fn finish(mut self, conn: &Connection, last: Index) -> Sqlite<BTreeMap<Index, CountStep>> {
-        self.finish_entry();
+        self.finish_entry(conn)?;
         self.mark_entries_without_rows(conn, last)?;
         let mut steps = BTreeMap::new();
         for (index, step) in self.steps.to_kept() {
