@@ -53,10 +53,11 @@ pub struct Cli {
 #[derive(Debug, Parser)]
 #[command(name = "raftscope", version)]
 pub struct FrontPageCli {
-    #[command(flatten)]
-    messages: MessageFlags,
+    // The page must come first. It reads `--color` too, and clap removes each option that it has given to a field.
     #[command(flatten)]
     page: commands::front::FrontPage,
+    #[command(flatten)]
+    messages: MessageFlags,
 }
 
 impl From<FrontPageCli> for Cli {

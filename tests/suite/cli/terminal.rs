@@ -300,3 +300,10 @@ fn a_spare_column_comes_back_for_an_error() {
     let text = String::from_utf8(out).unwrap();
     assert!(text.contains("bad\n") && !text.contains("eval"), "{text}");
 }
+
+#[test]
+fn the_front_page_obeys_the_option_for_colours() {
+    let shown = |when| on_terminal(80, 50, &[], &["oracles/dispatch_running", "--color", when]).stdout;
+    assert!(shown("auto").contains('\x1b'));
+    assert!(!shown("never").contains('\x1b'));
+}
