@@ -109,7 +109,7 @@ fn a_fault_outside_the_selection_stays_new_and_comes_first() {
     run_to(1, &[&audit[..], &["--namespace", "prod"]].concat());
     let text = run_to(1, &audit).stdout;
     let marks: Vec<_> =
-        text.lines().filter(|line| line.starts_with('✗')).map(|line| line.starts_with("✗ new: ")).collect();
+        text.lines().take_while(|line| line.starts_with('✗')).map(|line| line.starts_with("✗ new: ")).collect();
     assert_eq!(marks, [true, true, true, true, false, false, false, false], "{text}");
     run_to(0, &audit);
 }

@@ -71,14 +71,9 @@ pub fn report(answer: &AuditAnswer, options: TextOptions) -> Vec<Card> {
     let verdict = answer.scoped_verdict();
     let totals = text.with_legend(format!("{} {}", verdict.answer(), text.details()));
     // The totals are the headline if nothing comes before them.
-    if text.cards.is_empty() {
-        let mut card = Card::new(totals);
-        for limit in verdict.limits() {
-            card.sentences(limit);
-        }
-        return vec![card];
-    }
-    text.cards.push(Card::of_sentences([totals].into_iter().chain(verdict.limits())));
+    let tone = if text.cards.iter().all(Card::is_empty) { Tone::Heading } else { Tone::Plain };
+    let limits = verdict.limits().into_iter().map(Value::from);
+    text.cards.push(Card::of_sentences([Value::from(totals).toned(tone)].into_iter().chain(limits)));
     text.cards
 }
 
