@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::backticks::{self, SentenceSpan};
 use super::length;
 use super::outline::ReportClock;
 use crate::audit::words::facts::FaultFact;
@@ -12,7 +13,6 @@ use crate::doctor::{
 use crate::types::Index;
 
 const REPAIR: &str = "Repair";
-const COMMAND_STARTS: [&str; 3] = ["`nomad ", "`raftscope ", "`--"];
 
 /// A line such as `Cause: ci updated web (00:41:03, entry 212)`.
 #[derive(Clone, Debug, PartialEq)]
@@ -27,6 +27,9 @@ pub(super) struct ReportFact {
 pub(super) enum FactPart {
     /// The text is not escaped, and has the spaces that separate it from its neighbours.
     Text(String),
+    /// Words that a sentence has between backticks. They can be part of a name.
+    Quoted(String),
+    /// A command that the reader may copy and run. It is never taken from a sentence.
     Command(String),
     Moment(Mark),
     /// The number of an entry, without the word before it.
@@ -56,23 +59,23 @@ impl ReportFact {
         self
     }
 
-    /// Appends a text that has its commands in backticks. Any other backtick is part of a name, and stays.
-    fn text_with_commands(mut self, mut text: &str) -> Self {
-        while let Some(start) = COMMAND_STARTS.iter().filter_map(|start| text.find(start)).min()
-            && let Some((command, rest)) = text.split_at(start + 1).1.split_once('`')
-        {
-            self = self.text(text.split_at(start).0).command(command);
-            text = rest;
+    /// Appends a text that can have words between backticks.
+    fn sentence(mut self, text: &str) -> Self {
+        for span in backticks::spans(text) {
+            match span {
+                SentenceSpan::Text(text) => self = self.text(text),
+                SentenceSpan::Quoted(text) => self.parts.push(FactPart::Quoted(text.to_owned())),
+            }
         }
-        self.text(text)
+        self
     }
 
-    /// Marks the commands in a text of the audit, and the numbers of these `entries`.
+    /// Marks the quoted words in a text of the audit, and the numbers of these `entries`.
     pub fn with_entries(label: &str, text: &str, entries: &BTreeSet<Index>) -> Self {
         let mut fact = ReportFact::new(label, "");
         for part in Prose::mentioning(text, entries).parts() {
             match part {
-                ProsePart::Text(text) => fact = fact.text_with_commands(text),
+                ProsePart::Text(text) => fact = fact.sentence(text),
                 ProsePart::Entry(index) => fact.parts.push(FactPart::Entry(*index)),
             }
         }
@@ -111,11 +114,11 @@ impl ReportFact {
     }
 
     pub fn of_hint(hint: &ProblemHint) -> Self {
-        if let Some(command) = &hint.command {
-            return ReportFact::new("Hint", &hint.before).command(command).text(&hint.after);
+        let start = ReportFact::new("Hint", "").sentence(&hint.before);
+        match &hint.command {
+            Some(command) => start.command(command).sentence(&hint.after),
+            None => start.sentence(&hint.after),
         }
-        // A ledger has only the text of the hint for a wrong count, and an older ledger only that of any hint.
-        ReportFact::new("Hint", "").text_with_commands(&hint.before).text(&hint.after)
     }
 
     /// Words an attribution without the moment of its act.
@@ -207,8 +210,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_stored_hint_shows_its_command_and_a_name_keeps_its_backticks() {
-        let fact = ReportFact::of_hint(&ProblemHint::plain("Stop a`b`, then run `nomad system gc`."));
-        assert_eq!(fact, ReportFact::new("Hint", "Stop a`b`, then run ").command("nomad system gc").text("."));
+    fn a_sentence_yields_no_command() {
+        let sentence = "sent by `nomad job stop -purge web`";
+        let parts = [FactPart::Text("sent by ".into()), FactPart::Quoted("nomad job stop -purge web".into())];
+        assert_eq!(ReportFact::of_hint(&ProblemHint::plain(sentence)).parts, parts);
+        assert_eq!(ReportFact::with_entries("Cause", sentence, &BTreeSet::new()).parts, parts);
     }
 }

@@ -18,6 +18,7 @@ pub mod acts;
 #[doc(hidden)]
 pub mod assembly;
 mod axis;
+mod backticks;
 mod basis;
 mod facts;
 mod faults;

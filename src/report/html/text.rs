@@ -9,6 +9,7 @@ use crate::audit::words::prose::{Prose, ProsePart};
 use crate::cluster::words::times;
 use crate::doctor::Mark;
 use crate::render;
+use crate::report::backticks::{self, SentenceSpan};
 use crate::report::facts::{FactPart, ReportFact};
 use crate::types::Index;
 use crate::types::text::cut;
@@ -47,22 +48,34 @@ pub fn sentence(prose: &Prose, explained: &EntrySet) -> Markup {
 
 /// Renders a text in which backticks enclose code.
 pub fn with_code(text: &str) -> Markup {
+    let text = cut(text, LONGEST_TEXT);
     html! {
-        @for (i, part) in visible(text).split('`').enumerate() {
-            @if i % 2 == 1 { (command(part)) } @else { (part) }
+        @for span in backticks::spans(&text) {
+            @match span {
+                SentenceSpan::Text(text) => (visible(text)),
+                SentenceSpan::Quoted(text) => (quoted(text)),
+            }
         }
     }
 }
 
-/// Renders a command that wraps only between its words, and that one click selects whole.
+/// Renders words that a sentence has between backticks. They can be part of a name, so they do not act like a command.
+fn quoted(text: &str) -> Markup {
+    html! { code.quoted { (unbroken_words(text)) } }
+}
+
+/// Renders a command that one click selects whole.
 pub fn command(text: &str) -> Markup {
+    html! { code { (unbroken_words(text)) } }
+}
+
+/// Renders a text that wraps only between its words.
+fn unbroken_words(text: &str) -> Markup {
     html! {
-        code {
-            @for (i, word) in visible(text).split(' ').enumerate() {
-                @if i > 0 { " " }
-                // Browsers also break a line at hyphens and slashes.
-                @if word.chars().all(|c| c.is_ascii_alphanumeric()) { (word) } @else { span.word { (word) } }
-            }
+        @for (i, word) in visible(text).split(' ').enumerate() {
+            @if i > 0 { " " }
+            // Browsers also break a line at hyphens and slashes.
+            @if word.chars().all(|c| c.is_ascii_alphanumeric()) { (word) } @else { span.word { (word) } }
         }
     }
 }
@@ -101,6 +114,7 @@ impl Moments<'_> {
             @for part in &fact.parts {
                 @match part {
                     FactPart::Text(text) => (visible(text)),
+                    FactPart::Quoted(text) => (quoted(text)),
                     FactPart::Command(text) => (command(text)),
                     FactPart::Moment(mark) => (self.at(*mark)),
                     FactPart::Entry(index) => (entry_number(*index, self.explained)),

@@ -30,17 +30,22 @@ pub fn cell(text: &str) -> String {
 pub fn fact(fact: &ReportFact, clock: ReportClock) -> String {
     let mut line = format!("**{}:** ", fact.label);
     for part in &fact.parts {
-        line += &match part {
+        let piece = match part {
             FactPart::Text(text) if text.trim().is_empty() => " ".to_owned(),
             FactPart::Text(text) => {
                 let before = if text.starts_with(' ') { " " } else { "" };
                 let after = if text.ends_with(' ') { " " } else { "" };
                 format!("{before}{}{after}", plain(text))
             }
-            FactPart::Command(text) => code(&visible(text), Context::Paragraph),
+            FactPart::Quoted(text) | FactPart::Command(text) => code(&visible(text), Context::Paragraph),
             FactPart::Moment(mark) => clock.at(*mark),
             FactPart::Entry(index) => index.to_string(),
         };
+        // Two fences that touch are read as one longer fence, and the text of both spans would then be live markup.
+        if line.ends_with('`') && piece.starts_with('`') {
+            line.push(' ');
+        }
+        line += &piece;
     }
     line
 }
@@ -197,6 +202,14 @@ mod tests {
     #[test]
     fn neighbouring_words_share_a_code_span() {
         assert_eq!(plain("at \"*/20 * * * *\", @a, @b"), "at \"`*/20 * * * *`\", `@a`, `@b`");
+    }
+
+    #[test]
+    fn the_code_spans_of_a_fact_never_touch() {
+        let parts = vec![FactPart::Text("a`b".into()), FactPart::Command("<img src=x>".into()), FactPart::Text("@all".into())];
+        let line = fact(&ReportFact { parts, ..ReportFact::new("Hint", "") }, ReportClock { today: Default::default() });
+        let [all, prose] = read(line.strip_prefix("**Hint:** ").unwrap());
+        assert_eq!([all.as_str(), prose.trim()], ["a`b <img src=x> @all", ""]);
     }
 
     proptest! {

@@ -7,7 +7,7 @@ use raftscope::doctor::{DoctorReport, Problem};
 use raftscope::report::markdown::{ReportSource, post_mortem};
 use raftscope::report::postmortem::PostMortem;
 
-use crate::report::page::log_of;
+use crate::report::page::log_sent_by;
 use crate::support::commands::{fixture, run, run_line, run_to};
 use crate::support::transcript::{refusals, snapshot};
 
@@ -154,7 +154,8 @@ fn a_blocked_launch_has_its_reason_and_no_unknown_cause() {
 #[test]
 fn names_stay_text() {
     let name = "@all [x](http://a.example) <img src=x onerror=y> | `#1` *b* www.a.example\n# c";
-    let (_dir, log) = log_of(name);
+    let sender = "a`b`c`--<img src=x> @all`";
+    let (_dir, log) = log_sent_by(name, sender);
     let report = markdown(&["--rules", "1.0.4", &log]);
     let mut prose = String::new();
     let mut all = String::new();
@@ -171,6 +172,7 @@ fn names_stay_text() {
         }
     }
     assert!(all.contains(&name.replace('\n', "\\n")), "{report}");
+    assert!(all.contains(&format!("sent by {sender}")), "{report}");
     assert!(!["@", "http", "www.", "#", "<"].iter().any(|sign| prose.contains(sign)), "{prose}");
     assert_eq!(rows(section(&report, "Timeline")).last().unwrap()[3], name.replace('\n', "\\n") + ": wrong count");
 }

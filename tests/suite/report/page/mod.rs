@@ -45,7 +45,7 @@ pub fn text(page: &str) -> String {
     // What is linked or printed as code is a part of its sentence.
     static WORD: LazyLock<Regex> = LazyLock::new(|| Regex::new(r#"<span class="word">([^<]*)</span>"#).unwrap());
     rest = WORD.replace_all(&rest, "$1").into_owned();
-    for tag in ["</a>", "<code>", "</code>"] {
+    for tag in ["</a>", "<code>", "<code class=\"quoted\">", "</code>"] {
         rest = rest.replace(tag, "");
     }
     let mut parts = rest.split("<a ");
@@ -111,6 +111,34 @@ pub fn log_of(parent: &str) -> (TempDir, String) {
     let file = dir.path().join("logs.ndjson");
     fs::write(&file, entries.iter().map(|entry| format!("{entry}\n")).collect::<String>()).unwrap();
     (dir, file.to_str().unwrap().to_owned())
+}
+
+/// Writes the log of [`log_of`], in which a token with the name `sender` has registered the jobs.
+pub fn log_sent_by(parent: &str, sender: &str) -> (TempDir, String) {
+    let (dir, path) = log_of(parent);
+    let secret = "22222222-2222-4222-8222-222222222222";
+    let token = json!({"AccessorID": "11111111-1111-4111-8111-111111111111", "SecretID": secret, "Name": sender, "Type": "client"});
+    let creation = json!({"LogType": "LogCommand", "CommandType": "ACLTokenUpsertRequestType", "Index": 1, "Term": 1,
+                          "Body": {"Tokens": [token]}});
+    let mut log = format!("{creation}\n");
+    for (line, index) in fs::read_to_string(&path).unwrap().lines().zip(2_u64..) {
+        let mut entry: Value = serde_json::from_str(line).unwrap();
+        entry["Index"] = index.into();
+        if let Some(body) = entry.get_mut("Body") {
+            body["AuthToken"] = secret.into();
+        }
+        log += &format!("{entry}\n");
+    }
+    fs::write(&path, log).unwrap();
+    (dir, path)
+}
+
+#[test]
+fn the_name_of_a_token_is_never_a_command() {
+    let (_dir, path) = log_sent_by("etl", "`nomad job stop -purge web`");
+    let page = page(0, &path, &["--rules", "1.0.4"]);
+    assert!(page.contains("<code class=\"quoted\">nomad job stop"), "{page}");
+    assert!(!page.contains("<code>nomad job stop"), "{page}");
 }
 
 #[test]
