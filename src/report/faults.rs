@@ -39,12 +39,31 @@ impl DescribedFault {
     }
 }
 
+/// Says whether the description of a fault may rely on an earlier one.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum FaultLayout {
+    /// The faults appear together in the order of the audit, so a shared cause and repair are spelled out once.
+    InOrder,
+    /// The faults are sorted and cut with their incidents, so each description must be complete.
+    Separate,
+}
+
 /// Describes the first faults of an audit, in their order.
-pub(super) fn describe(audit: &AuditAnswer) -> Vec<DescribedFault> {
+pub(super) fn describe(audit: &AuditAnswer, layout: FaultLayout) -> Vec<DescribedFault> {
+    let faults = &audit.report().faults;
+    let faults = faults.get(..MAX_FAULTS).unwrap_or(faults);
+    match layout {
+        FaultLayout::InOrder => describe_together(audit, faults),
+        FaultLayout::Separate => faults.chunks(1).flat_map(|alone| describe_together(audit, alone)).collect(),
+    }
+}
+
+/// Leaves out of each description what an earlier one has said.
+fn describe_together<'a>(audit: &'a AuditAnswer, faults: &'a [Fault]) -> Vec<DescribedFault> {
     let mut describer = FaultDescriber::new(audit);
     let mut unverified_remedy = words::unverified_remedy(audit.report());
     let mut described = Vec::new();
-    for fault in audit.report().faults.iter().take(MAX_FAULTS) {
+    for fault in faults {
         let description = describer.describe(fault, FaultDetail::Usual);
         let entries = fault.entries();
         let mut facts: Vec<_> = description.facts.iter().map(|fact| ReportFact::of_fault(fact, &entries)).collect();

@@ -15,11 +15,12 @@ use std::sync::Arc;
 use jiff::Timestamp;
 
 use super::acts::{PersonActReader, PersonActs};
+use super::faults::{self, FaultLayout};
 use super::html::{self, LedgerEvidence};
 use super::markdown::{self, ReportSource};
 use super::postmortem::{PostMortem, start_at};
 use super::review::PeriodReview;
-use super::{LogView, ReportPage, faults};
+use super::{LogView, ReportPage};
 use crate::doctor::{DoctorReport, LiveChecks, Mark};
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
@@ -144,7 +145,8 @@ impl ReportRequest<'_> {
             time_of: &|index| Ok(EntryTime::at(&*evidence.log, index)?.map(|at| at.time)),
         };
         let mut mortem = self.post_mortem(diagnosis, act_reader.finish(replay), &period)?;
-        mortem.faults = faults::describe(&audit);
+        let layout = if self.html.is_some() { FaultLayout::InOrder } else { FaultLayout::Separate };
+        mortem.faults = faults::describe(&audit, layout);
         Ok((mortem, EvidenceDetails::Replay { replay, audit: Box::new(audit) }))
     }
 

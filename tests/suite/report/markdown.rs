@@ -152,6 +152,18 @@ fn a_blocked_launch_has_its_reason_and_no_unknown_cause() {
 }
 
 #[test]
+fn each_fault_has_its_repair_and_its_warning() {
+    let report = markdown(&[&fixture("reports/status-behind-a-negative-count/raft.tar.xz")]);
+    for job in ["etl", "tick"] {
+        let title = format!(": {job} (open");
+        let mut incidents = section(&report, "Causes").split("\n### ");
+        let incident = incidents.find(|incident| incident.contains(&title)).expect(&report);
+        assert!(incident.contains("**Repair:** `nomad system reconcile summaries`"), "{incident}");
+        assert!(incident.contains("also lowers Dead"), "{incident}");
+    }
+}
+
+#[test]
 fn names_stay_text() {
     let name = "@all [x](http://a.example) <img src=x onerror=y> | `#1` *b* www.a.example\n# c";
     let sender = "a`b`c`--<img src=x> @all`";
