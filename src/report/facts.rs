@@ -198,11 +198,12 @@ fn is_omitted(attribution: &CauseAttribution<'_>) -> bool {
 }
 
 /// Returns the first `most` repairs of an incident, beginning with that of the problem in its headline.
-pub(super) fn repairs(view: &IncidentView<'_>, most: usize) -> Vec<ReportFact> {
+pub(super) fn repairs<'p>(view: &IncidentView<'p>, most: usize) -> Vec<&'p ProblemRepair> {
     let leading = view.lead.and_then(|lead| lead.repair.as_ref());
     let mut repairs = view.repairs.clone();
     repairs.sort_by_key(|repair| leading.is_none_or(|leading| leading.command != repair.command));
-    repairs.into_iter().take(most).map(ReportFact::of_repair).collect()
+    repairs.truncate(most);
+    repairs
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use super::look::{look, look_of};
 use super::section::PageSection;
 use super::text::{command, more, visible};
 use crate::cluster::words::{counted, first_of};
-use crate::doctor::{IncidentView, Problem, ProblemView, ViewHeadline};
+use crate::doctor::{IncidentView, Problem, ProblemRepair, ProblemView, ViewHeadline};
 use crate::report::facts::{self, ReportFact};
 use crate::report::fit::Allowance;
 use crate::report::outline::{NumberedIncident, lacks_cause, worst_first};
@@ -169,12 +169,10 @@ impl IncidentList<'_> {
 
     fn unfolding_row(&mut self, view: &IncidentView<'_>, number: Option<usize>, summary: &Markup) -> Markup {
         let PageContext { outline, moments, .. } = *self.context;
-        let mut repairs = facts::repairs(view, 1);
+        let problems = view.lead.into_iter().chain(view.members().map(|member| member.problem));
+        let repairs = facts::repairs(view, 1).first().map(|repair| with_hints(repair, problems)).unwrap_or_default();
         let mut advice = view.lead.map(hints).unwrap_or_default();
-        // A hint can say what a repair needs or risks, so it is not folded while the repair is visible.
-        if !repairs.is_empty() || advice.iter().any(ReportFact::is_repair) {
-            repairs.append(&mut advice);
-        }
+        advice.retain(|hint| !repairs.contains(hint));
         advice.extend(view.next.map(ReportFact::next));
         html! {
             article.incident {
@@ -226,6 +224,15 @@ impl IncidentList<'_> {
     }
 }
 
+/// Returns a repair, and the hints of the first of the `problems` that has this repair. A hint can say what a repair
+/// needs or risks, so it is not folded while the repair is visible.
+fn with_hints<'p>(repair: &ProblemRepair, mut problems: impl Iterator<Item = &'p Problem>) -> Vec<ReportFact> {
+    let owner = problems.find(|problem| problem.repair.as_ref() == Some(repair));
+    let mut facts = vec![ReportFact::of_repair(repair)];
+    facts.extend(owner.map(hints).unwrap_or_default());
+    facts
+}
+
 fn hints(problem: &Problem) -> Vec<ReportFact> {
     problem.hint_values().iter().map(ReportFact::of_hint).collect()
 }
@@ -249,5 +256,27 @@ fn not_listed(count: usize, noun: &str) -> Markup {
         @if count > 0 {
             p.quiet { "This page has no room for " (counted(count, noun)) "; see " (command("raftscope doctor --all")) "." }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::doctor::{Mark, ProblemObject, RepairKind};
+    use crate::fsm::table::RowKey;
+
+    #[test]
+    fn a_repair_has_the_hints_of_its_own_problem() {
+        let problem = |job: &str| {
+            let mut problem = Problem::new("task_failed", ProblemObject::Job, &RowKey::new("default", job), Mark::default());
+            problem.hints = vec![format!("Look at {job} first.")];
+            problem
+        };
+        let repair = ProblemRepair { kind: RepairKind::Revert, command: "nomad job revert cart 1".into(), note: None };
+        let lead = problem("web");
+        let mut member = problem("cart");
+        member.repair = Some(repair.clone());
+        let expected = [ReportFact::of_repair(&repair), ReportFact::new("Hint", "Look at cart first.")];
+        assert_eq!(with_hints(&repair, [&lead, &member].into_iter()), expected);
     }
 }
