@@ -5,18 +5,18 @@ use std::collections::BTreeSet;
 use super::backticks::{self, SentenceSpan};
 use super::length;
 use super::outline::ReportClock;
-use crate::audit::words::facts::FaultFact;
+use crate::audit::words::facts::{FactKind, FaultFact};
 use crate::audit::words::prose::{Prose, ProsePart};
 use crate::doctor::{
     CauseAttribution, EndingView, IncidentView, Mark, ProblemHint, ProblemRepair, ProblemView, ViewPeriod,
 };
 use crate::types::Index;
 
-const REPAIR: &str = "Repair";
-
 /// A line such as `Cause: ci updated web (00:41:03, entry 212)`.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct ReportFact {
+    /// This is `None` if no layout treats the fact differently from the others.
+    pub kind: Option<FactKind>,
     pub label: String,
     pub parts: Vec<FactPart>,
     /// The fact names a default that explains nothing, so a short report leaves it out.
@@ -38,7 +38,11 @@ pub(super) enum FactPart {
 
 impl ReportFact {
     pub fn new(label: impl Into<String>, text: impl Into<String>) -> Self {
-        ReportFact { label: label.into(), parts: Vec::new(), is_routine: false }.text(text)
+        ReportFact { kind: None, label: label.into(), parts: Vec::new(), is_routine: false }.text(text)
+    }
+
+    pub fn with_kind(self, kind: FactKind) -> Self {
+        ReportFact { kind: Some(kind), ..self }
     }
 
     fn text(mut self, text: impl Into<String>) -> Self {
@@ -83,7 +87,7 @@ impl ReportFact {
     }
 
     pub fn of_fault(fact: &FaultFact, entries: &BTreeSet<Index>) -> Self {
-        let words = ReportFact::with_entries(fact.label, &fact.text, entries);
+        let words = ReportFact::with_entries(fact.label, &fact.text, entries).with_kind(fact.kind);
         match fact.command {
             Some(command) if fact.text.is_empty() => words.command(command),
             Some(command) => words.text(" ").command(command),
@@ -92,7 +96,7 @@ impl ReportFact {
     }
 
     pub fn is_repair(&self) -> bool {
-        self.label == REPAIR
+        self.kind == Some(FactKind::Repair)
     }
 
     pub fn next(command: &str) -> Self {
@@ -110,7 +114,7 @@ impl ReportFact {
 
     pub fn of_repair(repair: &ProblemRepair) -> Self {
         let note = repair.note.as_ref().map(|note| format!(" ({})", note.trim_end_matches('.')));
-        ReportFact::new(REPAIR, "").command(&repair.command).text(note.unwrap_or_default())
+        ReportFact::new("Repair", "").with_kind(FactKind::Repair).command(&repair.command).text(note.unwrap_or_default())
     }
 
     pub fn of_hint(hint: &ProblemHint) -> Self {

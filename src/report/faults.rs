@@ -6,7 +6,7 @@ use crate::audit::answer::AuditAnswer;
 use crate::audit::fault::Fault;
 use crate::audit::report::AuditReport;
 use crate::audit::words;
-use crate::audit::words::facts::{FaultDescriber, FaultDetail};
+use crate::audit::words::facts::{FactKind, FaultDescriber, FaultDetail};
 use crate::audit::words::rows::EntryLine;
 use crate::doctor::{Problem, ProblemHint};
 use crate::types::{Index, JobKey};
@@ -22,7 +22,6 @@ pub(super) struct DescribedFault {
     pub job: JobKey,
     since: Index,
     pub entries: Vec<EntryLine>,
-    /// The first fact says when the count was wrong.
     pub facts: Vec<ReportFact>,
 }
 
@@ -82,7 +81,7 @@ pub(super) fn describe_without_entries(report: &AuditReport) -> Vec<DescribedFau
     let mut described = Vec::new();
     for (fault, words) in words::of_all(&report.faults) {
         let entries = fault.entries();
-        let mut facts = vec![ReportFact::with_entries("When", &words.since, &entries)];
+        let mut facts = vec![ReportFact::with_entries("When", &words.since, &entries).with_kind(FactKind::Period)];
         facts.push(ReportFact::with_entries("Cause", &words.explanation.join(" "), &entries));
         if !words.remedy.is_empty() {
             facts.push(ReportFact::of_hint(&ProblemHint::plain(words.remedy.join(" "))));

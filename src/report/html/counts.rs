@@ -12,6 +12,7 @@ use super::text::{EntrySet, LISTED, Moments, folding, sentence, signed, visible}
 use super::{chart, data};
 use crate::audit::fault::{Fault, WrongCount};
 use crate::audit::finding::Finding;
+use crate::audit::words::facts::FactKind;
 use crate::audit::words::{self, job_name};
 use crate::cluster::words::counted;
 use crate::doctor::Problem;
@@ -82,11 +83,14 @@ pub fn section(
 ) -> Option<PageSection> {
     let log = &page.log;
     let faults = &page.report.faults;
-    // The table directly above the card of the only fault says when its count was wrong.
-    let known_facts = usize::from(faults.len() == 1);
     let mut cards = Vec::new();
     for (fault, DescribedFault { entries, facts, .. }) in faults.iter().zip(described) {
-        cards.push(FaultCard { fault, entries, facts: facts.get(known_facts..).unwrap_or_default() });
+        let mut facts = facts.clone();
+        // The table directly above the card of the only fault says when its count was wrong.
+        if faults.len() == 1 {
+            facts.retain(|fact| fact.kind != Some(FactKind::Period));
+        }
+        cards.push(FaultCard { fault, entries, facts });
     }
     if faults.is_empty() && log.found.is_empty() && totals.is_none() {
         return None;

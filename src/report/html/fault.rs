@@ -13,7 +13,7 @@ use crate::types::Term;
 pub struct FaultCard<'f> {
     pub fault: &'f Fault,
     pub entries: &'f [EntryLine],
-    pub facts: &'f [ReportFact],
+    pub facts: Vec<ReportFact>,
 }
 
 impl FaultCard<'_> {
@@ -21,7 +21,7 @@ impl FaultCard<'_> {
     pub fn render(&self, is_only: bool, moments: &Moments<'_>) -> Markup {
         let fault = self.fault;
         let title = visible(&words::wrong_counts(fault));
-        let body = html! { (entry_table(self.entries, moments)) (moments.facts(self.facts)) };
+        let body = html! { (entry_table(self.entries, moments)) (moments.facts(&self.facts)) };
         html! {
             @if fault.wrong_now {
                 article.card.error[!fault.is_harmless()] { h4 { (title) } (body) }
