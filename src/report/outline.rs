@@ -141,7 +141,7 @@ impl NumberedIncident<'_> {
         let view = &self.view;
         let reason = view.reason.as_deref().map(ReportFact::of_reason);
         let mut facts = Vec::new();
-        if (2..=FEW_NAMES).contains(&view.names.len()) && !self.headline_has_all_names() {
+        if (2..=FEW_NAMES).contains(&view.names.len()) {
             facts.push(ReportFact::new("Affected", view.names.join(", ")));
         }
         if view.cause_in_headline.is_none() {
@@ -161,13 +161,6 @@ impl NumberedIncident<'_> {
         }
         facts.extend(view.ending.map(ReportFact::of_ending_briefly));
         facts
-    }
-
-    /// Returns true if a list of the affected objects would only repeat the headline.
-    pub fn headline_has_all_names(&self) -> bool {
-        let headline = self.view.headline.to_string();
-        let is_named = |name: &String| headline.split([' ', ',', ';', ':']).any(|word| word == name);
-        !self.view.names.is_empty() && self.view.names.iter().all(is_named)
     }
 }
 

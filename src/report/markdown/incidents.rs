@@ -140,7 +140,7 @@ fn line(numbered: &NumberedIncident<'_>, clock: ReportClock) -> String {
     facts.extend(view.informative_attributions().map(|attribution| ReportFact::of_attribution(attribution, clock)));
     facts.extend(view.ending.map(ReportFact::of_ending_briefly));
     sentences.extend(facts.iter().map(|line| fact(line, clock)));
-    if names(&numbered.incident).len() > 1 && !numbered.headline_has_all_names() {
+    if names(&numbered.incident).len() > 1 {
         sentences.push(affected(&numbered.incident, PROBLEMS));
     }
     sentences.extend(repairs(view, clock));
