@@ -2,6 +2,9 @@
 
 use std::fs;
 
+use regex_lite::Regex;
+use serde_json::Value;
+
 use super::{headline, page, passages_with, text};
 use crate::support::commands::{fixture, run_to};
 use crate::support::transcript::snapshot;
@@ -23,6 +26,42 @@ fn incidents(page: &str) -> Vec<String> {
     articles.map(|article| text(&article.replace("<strong title=", "<p>"))).collect()
 }
 
+/// Returns the text of each incident that the page lists as having no known cause, and the number of those that the
+/// list leaves out.
+fn incidents_without_cause(page: &str) -> (Vec<String>, usize) {
+    let note = Regex::new(r"The evidence links no act to incidents? (\d+(?:, \d+)*)(?: and (\d+) more)?\.").unwrap();
+    let note = note.captures(page).expect("the page should list the incidents without a cause");
+    let incident = |number: &str| {
+        let id = page.find(&format!(" id=\"incident-{number}\"")).unwrap();
+        let start = page[..id].rfind("<article class=\"incident\">").unwrap();
+        let end = id + page[id..].find("</article>").unwrap() + "</article>".len();
+        incidents(&page[start..end]).remove(0)
+    };
+    (note[1].split(", ").map(incident).collect(), note.get(2).map_or(0, |more| more.as_str().parse().unwrap()))
+}
+
+/// Fails unless the page's list of the incidents without a cause agrees with the JSON of `doctor`.
+#[track_caller]
+fn assert_unknown_causes_are_listed(page: &str, doctor: &Value) {
+    let problems = doctor["problems"].as_array().unwrap();
+    // A wrong count is explained beside its chart.
+    let lacks_cause = |problem: &&Value| {
+        problem["cause"].is_null() && problem["outside_log"].is_null() && problem["check"] != "wrong_count"
+    };
+    let mut expected = Vec::new();
+    for incident in doctor["incidents"].as_array().unwrap() {
+        let members: Vec<_> = problems.iter().filter(|problem| problem["incident"] == incident["id"]).collect();
+        if members.iter().all(lacks_cause) {
+            expected.push(members[0]["text"].as_str().unwrap());
+        }
+    }
+    let (listed, left_out) = incidents_without_cause(page);
+    assert_eq!(listed.len() + left_out, expected.len());
+    for incident in listed {
+        assert!(expected.iter().any(|text| incident.contains(text)), "{incident}");
+    }
+}
+
 #[test]
 #[ignore = "slow"]
 fn every_problem_of_the_doctor_stands_beside_its_cause() {
@@ -30,6 +69,7 @@ fn every_problem_of_the_doctor_stands_beside_its_cause() {
         let page = page(0, &path, &[]);
         let incidents = incidents(&page);
         let doctor = run_to(1, &["doctor", "--all", "--json", &path]).json();
+        assert_unknown_causes_are_listed(&page, &doctor);
         for problem in doctor["problems"].as_array().unwrap() {
             // A wrong count is explained beside its chart.
             if problem["check"] == "wrong_count" {
@@ -41,22 +81,22 @@ fn every_problem_of_the_doctor_stands_beside_its_cause() {
             let incident =
                 doctor["incidents"].as_array().unwrap().iter().find(|one| one["id"] == problem["incident"]).unwrap();
             let no_cause = match incident["problems"].as_array().unwrap().len() {
-                _ if problem["never_worked"] == true && problem["open"] == true => " never worked",
-                _ if problem["never_worked"] == true => " had not worked before",
-                1 if problem["outside_log"].is_string() => "outside the log",
-                // An unknown cause gets no line, and the headline of several problems says what they share.
-                _ => "",
+                _ if problem["never_worked"] == true && problem["open"] == true => Some(" never worked"),
+                _ if problem["never_worked"] == true => Some(" had not worked before"),
+                1 if problem["outside_log"].is_string() => Some("outside the log"),
+                // The note below the incidents reports an unknown cause.
+                _ => None,
             };
-            let cause = [problem, incident].iter().find_map(|one| one["cause"]["text"].as_str()).unwrap_or(no_cause);
+            let cause = [problem, incident].iter().find_map(|one| one["cause"]["text"].as_str()).or(no_cause);
             // The page omits a cause that only repeats its problem.
             let is_state =
                 ["node_down", "registration_rejected", "scheduler_paused", "deployment_paused", "node_ineligible"]
                     .contains(&problem["check"].as_str().unwrap());
             let adds_nothing =
                 problem["cause"]["by"].is_null() && problem["cause"]["index"] == problem["since"]["index"];
-            let cause = if is_state && adds_nothing { "" } else { cause };
+            let cause = if is_state && adds_nothing { None } else { cause };
             let has_both =
-                |incident: &String| incident.contains(problem["text"].as_str().unwrap()) && incident.contains(cause);
+                |incident: &String| incident.contains(problem["text"].as_str().unwrap()) && cause.is_none_or(|cause| incident.contains(cause));
             assert!(incidents.iter().any(has_both), "{problem}");
         }
         let parts = ["<h1 class=\"error\"", "<h2>Incidents", "<h2>Timeline", "<h2>About this page"];
