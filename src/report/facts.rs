@@ -114,7 +114,10 @@ impl ReportFact {
 
     pub fn of_repair(repair: &ProblemRepair) -> Self {
         let note = repair.note.as_ref().map(|note| format!(" ({})", note.trim_end_matches('.')));
-        ReportFact::new("Repair", "").with_kind(FactKind::Repair).command(&repair.command).text(note.unwrap_or_default())
+        ReportFact::new("Repair", "")
+            .with_kind(FactKind::Repair)
+            .command(&repair.command)
+            .text(note.unwrap_or_default())
     }
 
     pub fn of_hint(hint: &ProblemHint) -> Self {

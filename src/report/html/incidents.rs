@@ -268,7 +268,8 @@ mod tests {
     #[test]
     fn a_repair_has_the_hints_of_its_own_problem() {
         let problem = |job: &str| {
-            let mut problem = Problem::new("task_failed", ProblemObject::Job, &RowKey::new("default", job), Mark::default());
+            let mut problem =
+                Problem::new("task_failed", ProblemObject::Job, &RowKey::new("default", job), Mark::default());
             problem.hints = vec![format!("Look at {job} first.")];
             problem
         };

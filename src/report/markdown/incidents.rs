@@ -162,7 +162,8 @@ fn affected(incident: &Incident<'_>, most: usize) -> String {
 }
 
 fn repairs(view: &IncidentView<'_>, clock: ReportClock) -> Vec<String> {
-    let mut lines: Vec<_> = facts::repairs(view, REPAIRS).into_iter().map(|repair| fact(&ReportFact::of_repair(repair), clock)).collect();
+    let mut lines: Vec<_> =
+        facts::repairs(view, REPAIRS).into_iter().map(|repair| fact(&ReportFact::of_repair(repair), clock)).collect();
     let more = view.repairs.len() - lines.len();
     if more > 0
         && let Some(last) = lines.last_mut()

@@ -206,8 +206,10 @@ mod tests {
 
     #[test]
     fn the_code_spans_of_a_fact_never_touch() {
-        let parts = vec![FactPart::Text("a`b".into()), FactPart::Command("<img src=x>".into()), FactPart::Text("@all".into())];
-        let line = fact(&ReportFact { parts, ..ReportFact::new("Hint", "") }, ReportClock { today: Default::default() });
+        let parts =
+            vec![FactPart::Text("a`b".into()), FactPart::Command("<img src=x>".into()), FactPart::Text("@all".into())];
+        let line =
+            fact(&ReportFact { parts, ..ReportFact::new("Hint", "") }, ReportClock { today: Default::default() });
         let [all, prose] = read(line.strip_prefix("**Hint:** ").unwrap());
         assert_eq!([all.as_str(), prose.trim()], ["a`b <img src=x> @all", ""]);
     }

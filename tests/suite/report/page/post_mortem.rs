@@ -95,8 +95,10 @@ fn every_problem_of_the_doctor_stands_beside_its_cause() {
             let adds_nothing =
                 problem["cause"]["by"].is_null() && problem["cause"]["index"] == problem["since"]["index"];
             let cause = if is_state && adds_nothing { None } else { cause };
-            let has_both =
-                |incident: &String| incident.contains(problem["text"].as_str().unwrap()) && cause.is_none_or(|cause| incident.contains(cause));
+            let has_both = |incident: &String| {
+                incident.contains(problem["text"].as_str().unwrap())
+                    && cause.is_none_or(|cause| incident.contains(cause))
+            };
             assert!(incidents.iter().any(has_both), "{problem}");
         }
         let parts = ["<h1 class=\"error\"", "<h2>Incidents", "<h2>Timeline", "<h2>About this page"];
