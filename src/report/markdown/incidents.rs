@@ -140,7 +140,7 @@ fn line(numbered: &NumberedIncident<'_>, clock: ReportClock) -> String {
     facts.extend(view.informative_attributions().map(|attribution| ReportFact::of_attribution(attribution, clock)));
     facts.extend(view.ending.map(ReportFact::of_ending_briefly));
     sentences.extend(facts.iter().map(|line| fact(line, clock)));
-    if names(&numbered.incident).len() > 1 && !numbered.headline_has_all_names() {
+    if names(&numbered.incident).len() > 1 {
         sentences.push(affected(&numbered.incident, PROBLEMS));
     }
     sentences.extend(repairs(view, clock));
@@ -162,7 +162,8 @@ fn affected(incident: &Incident<'_>, most: usize) -> String {
 }
 
 fn repairs(view: &IncidentView<'_>, clock: ReportClock) -> Vec<String> {
-    let mut lines: Vec<_> = facts::repairs(view, REPAIRS).iter().map(|repair| fact(repair, clock)).collect();
+    let mut lines: Vec<_> =
+        facts::repairs(view, REPAIRS).into_iter().map(|repair| fact(&ReportFact::of_repair(repair), clock)).collect();
     let more = view.repairs.len() - lines.len();
     if more > 0
         && let Some(last) = lines.last_mut()
