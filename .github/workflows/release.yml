@@ -68,7 +68,7 @@ jobs:
     # The package needs the C library that it was built with, or a newer one. An image outlasts a hosted runner.
     container: ubuntu:22.04
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends build-essential ca-certificates curl git
+      - run: apt-get update && apt-get install -y --no-install-recommends build-essential ca-certificates curl git python3
       - run: |
           curl --proto '=https' --tlsv1.2 -sSf https://sh.rustup.rs | sh -s -- -y --profile minimal
           echo "$HOME/.cargo/bin" >> "$GITHUB_PATH"
