@@ -58,6 +58,17 @@ impl Mark {
         self.elapsed(earlier).is_some_and(|elapsed| elapsed < limit)
     }
 
+    /// Returns a key that sorts marks by their entries. Two bounds can have one entry and different times, and the key
+    /// settles such ties, so that a choice among marks does not depend on the order of a hash map.
+    pub(crate) fn entry_order(self) -> impl Ord {
+        (self.index, self.time, self.or_earlier)
+    }
+
+    /// Returns a key that sorts marks by their times, and settles every tie. A mark without a time sorts first.
+    pub(crate) fn time_order(self) -> impl Ord {
+        (self.time, self.index, self.or_earlier)
+    }
+
     pub(crate) fn max_by_entry(self, other: Mark) -> Mark {
         if other.index > self.index { other } else { self }
     }

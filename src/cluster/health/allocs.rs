@@ -24,7 +24,7 @@ use crate::cluster::model::LifecyclePhase;
 use crate::cluster::model::needs::{GroupNeeds, JobNeeds};
 use crate::cluster::model::replacements::{is_withdrawn, kept_original};
 use crate::cluster::model::settings::DEFAULT_HEALTHY_DEADLINE;
-use crate::cluster::model::statuses::{ClientStatus, DeploymentStatus, HasAllocStatus, HasStatus};
+use crate::cluster::model::statuses::{ClientStatus, DeploymentStatus, HasAllocStatus, HasJobType, HasStatus, JobType};
 use crate::entry::body::alloc::{AllocBody, ApplyPlanResults, DesiredTransitions};
 use crate::entry::body::details::{AllocDetails, RescheduleTracker};
 use crate::entry::body::task_events::AllocTasks;
@@ -534,15 +534,17 @@ impl HealthRecord {
         };
         let jobs = state.allocs().filter(is_eventful).map(|alloc| &alloc.job_key);
         let jobs: HashSet<_> = jobs.filter(|job| self.tracks_job(job)).collect();
-        // These are the failed allocations that nothing has replaced yet, by their job and name.
-        let mut last_failed: HashMap<(&JobKey, Arc<str>), &Id> = HashMap::default();
+        // These are the failed allocations that nothing has replaced yet, by their job, their name and the node
+        // of a sysbatch job, whose allocations all have one name.
+        let mut last_failed: HashMap<(&JobKey, Arc<str>, Option<&Id>), &Id> = HashMap::default();
         let mut allocs: Vec<_> = state.allocs().filter(|alloc| jobs.contains(&alloc.job_key)).collect();
-        allocs.sort_by_key(|alloc| alloc.indexes.create);
+        allocs.sort_unstable_by_key(|alloc| (alloc.indexes.create, &alloc.id));
         for alloc in allocs {
             let value = stored.value(alloc.origin);
             let details: AllocDetails<'_> = value.read();
             let placed = Mark::at(alloc.indexes.create, details.create_time);
-            let slot = (&alloc.job_key, Arc::from(&*details.name));
+            let is_sysbatch = state.job(&alloc.job_key).is_some_and(|job| job.job_type() == JobType::Sysbatch);
+            let slot = (&alloc.job_key, Arc::from(&*details.name), is_sysbatch.then_some(&alloc.node_id));
             let failed_in_slot = if is_withdrawn(alloc) { None } else { last_failed.remove(&slot) };
             let previous = match failed_in_slot {
                 Some(failed) if alloc.previous.is_empty() => failed,

@@ -50,7 +50,8 @@ fn end_of_work(row: &Alloc, allocs: &HashMap<Id, TrackedAlloc>, now: Mark) -> Op
 /// is later. The result is an upper bound.
 fn move_back(mark: &mut Mark, changes: impl IntoIterator<Item = Mark>, submitted: Mark, now: Mark) {
     if *mark == now {
-        let last_change = changes.into_iter().chain([submitted]).max_by_key(|change| change.time);
+        let latest = changes.into_iter().max_by_key(|change| change.time_order());
+        let last_change = latest.into_iter().chain([submitted]).max_by_key(|change| change.time);
         *mark = last_change.filter(|last| last.time.is_some()).unwrap_or(now).as_upper_bound();
     }
 }
@@ -94,7 +95,7 @@ impl HealthRecord {
             // A stop does not show that the allocation had worked until then.
             is_unreplaced.then(|| since.as_upper_bound())
         });
-        losses.min_by_key(|loss| (loss.time.is_none(), loss.time, loss.index))
+        losses.min_by_key(|loss| (loss.time.is_none(), loss.time_order()))
     }
 
     /// Dates the differences that the counts of a job show. The job must just have been counted from a snapshot.

@@ -252,7 +252,7 @@ impl JobAllocs {
     /// Returns since when less has worked than the job asks for, without a break.
     pub fn short_since(&self) -> Option<Mark> {
         let marks = self.groups.iter().flat_map(|group| group.short_since.iter().chain(group.lacking.values()));
-        marks.min_by_key(|at| (at.time, at.index)).copied()
+        marks.min_by_key(|at| at.time_order()).copied()
     }
 
     /// Forgets the losses and restarts that counting a snapshot has noted, because none of them has just happened.

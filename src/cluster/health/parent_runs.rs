@@ -324,11 +324,13 @@ impl HealthRecord {
                     return None;
                 }
                 let live = state.allocs_of(child).filter(|alloc| !alloc.is_terminal());
-                live.map(|alloc| self.alloc(&alloc.id).placed).min_by_key(|at| at.index)
+                live.map(|alloc| self.alloc(&alloc.id).placed).min_by_key(|at| at.entry_order())
             }
             None => {
                 let last = state.children(&job.key).max_by_key(|child| child.indexes.create);
-                let ended = last.and_then(|last| state.allocs_of(&last.key).max_by_key(|alloc| alloc.modify_time));
+                let ended = last.and_then(|last| {
+                    state.allocs_of(&last.key).max_by_key(|alloc| (alloc.modify_time, alloc.indexes.modify))
+                });
                 Some(ended.map_or(self.now, |alloc| Mark::at(alloc.indexes.modify, alloc.modify_time)))
             }
         }

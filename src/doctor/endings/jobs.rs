@@ -119,7 +119,7 @@ fn last_symptom<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> Option<Mar
         .stage_facts()
         .filter(|stage| matches!(stage.symptom.check(), CheckId::Unplaceable | CheckId::TemplateWaiting));
     moments.extend(waits.filter_map(|stage| stage.until));
-    moments.into_iter().filter(|at| at.index <= ended.until.index).max_by_key(|at| at.time)
+    moments.into_iter().filter(|at| at.index <= ended.until.index).max_by_key(|at| at.time_order())
 }
 
 fn interventions(

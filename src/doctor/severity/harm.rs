@@ -120,7 +120,7 @@ fn yielding(job: &CheckedJob<'_>) -> Option<Yielding> {
             return None;
         }
         let changes = cluster.state.allocs_of(&batch.key).map(|row| cluster.health.alloc(&row.id).changed);
-        ends.push(if batch.status() == JobStatus::Dead { changes.reduce(Mark::max_by_entry) } else { None });
+        ends.push(if batch.status() == JobStatus::Dead { changes.max_by_key(|at| at.entry_order()) } else { None });
     }
     match ends.into_iter().collect::<Option<Vec<_>>>() {
         Some(ends) => ends.into_iter().reduce(Mark::max_by_entry).map(Yielding::Until),

@@ -339,7 +339,9 @@ fn of_batch_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStatus {
     let has_lost_one = job.rows().any(|alloc| {
         alloc.is_terminal() && (alloc.client_status() != ClientStatus::Complete || alloc.is_server_terminal())
     });
-    if has_lost_one && let Some(since) = job.allocs().map(|alloc| alloc.tracked.changed).max_by_key(|at| at.index) {
+    if has_lost_one
+        && let Some(since) = job.allocs().map(|alloc| alloc.tracked.changed).max_by_key(|at| at.entry_order())
+    {
         return HealthStatus::Degraded { since, working_count: None };
     }
     HealthStatus::Starting(None)

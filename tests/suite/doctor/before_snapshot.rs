@@ -196,3 +196,17 @@ fn purging_jobs_that_were_stopped_before_the_log_is_no_problem() {
     }
     assert_eq!(names(&problems_after_compaction(&mut story, first, &[])), [""; 0]);
 }
+
+/// One entry has changed several allocations of j64, and their tasks ended at different times.
+#[test]
+fn the_start_of_a_status_is_the_same_in_every_run() {
+    // Each run has its own order of hash maps.
+    for _ in 0..3 {
+        let folder = tempfile::tempdir().unwrap();
+        let ledger = folder.path().join("ledger.db").display().to_string();
+        run(&["audit", "--db", &ledger, &fixture("replay/tables/eval-filter/779.snap")]);
+        let sql = "SELECT facts ->> '$.degraded.since.time' FROM health WHERE object = 'j64'";
+        let since: String = rusqlite::Connection::open(&ledger).unwrap().query_row(sql, [], |row| row.get(0)).unwrap();
+        assert_eq!(since, "2026-12-25T22:11:21.001323433Z");
+    }
+}

@@ -37,7 +37,6 @@ fn the_failures_of_a_system_job_need_no_right_to_read_nodes() {
     snapshot!(reproducible([
         cluster.run_line(1, "doctor --task-logs ingress"),
         cluster.run_line(1, "doctor --task-logs half"),
-        // The start of this problem varies by a second from run to run.
         cluster.run_line(1, "doctor --task-logs -r --jq .problems[].text patch"),
         cluster.run_line(3, "doctor agent")
     ]));
@@ -103,4 +102,14 @@ fn without_a_leader_the_servers_are_compared_with_the_peers() {
         case("no-leader-new-addresses").run_line(3, "doctor"),
         case("no-leader-new-token").run_line(2, "doctor")
     ]));
+}
+
+/// The allocations of a sysbatch job have one name, but none of them replaces the one on another node.
+#[test]
+fn a_sysbatch_job_has_failed_since_the_first_failure_on_any_node() {
+    let cluster = case("system-job-team-token");
+    // Each run has its own order of hash maps.
+    for _ in 0..4 {
+        assert_eq!(cluster.run_line(1, "doctor --json patch").json()["problems"][0]["since"]["index"], 60);
+    }
 }

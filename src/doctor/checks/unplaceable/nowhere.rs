@@ -173,6 +173,6 @@ fn effect<'e>(job: &'e CheckedJob<'e>, update: Option<ExcludingUpdate>) -> Sympt
     let last = evicted
         .filter(|alloc| alloc.version() == job.row.version)
         .map(|alloc| alloc.tracked.changed)
-        .reduce(Mark::max_by_entry);
+        .max_by_key(|at| at.entry_order());
     last.map_or(SymptomEffect::Nothing, |since| SymptomEffect::Unplaced { since })
 }
