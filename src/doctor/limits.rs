@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-use super::checks::CheckId;
 use super::cluster::targets::CheckTarget;
 use super::episodes::CheckGap;
 use super::types::terms::ProblemObject;
@@ -124,8 +123,7 @@ impl Doctor<'_> {
                 tables.insert(TableName::SchedulerConfig);
             }
             for stage in problem.stage_facts() {
-                if matches!(stage.symptom.check(), CheckId::Unplaceable | CheckId::AllocsLost | CheckId::TooFewRunning)
-                {
+                if stage.symptom.check().info().needs_nodes {
                     tables.insert(TableName::Nodes);
                 }
                 if problem.cause.is_none() && !problem.never_worked {

@@ -67,6 +67,7 @@ use crate::rows::Bodies;
 use crate::types::{Index, JobKey, Term};
 pub(crate) use advice::final_pass;
 pub use causes::cause::{CauseBasis, ProblemCause};
+pub(crate) use checks::EndingSign;
 pub use cluster::errors::ExternalSystem;
 use cluster::targets::{self, CheckTarget};
 use cluster::tracker::Tracker;
@@ -91,7 +92,7 @@ pub use problems::headline::ViewHeadline;
 #[doc(hidden)]
 pub use problems::hint::ProblemHint;
 pub(crate) use problems::identity::ProblemKey;
-pub(crate) use problems::joining::EndingSign;
+
 #[doc(hidden)]
 pub use problems::node_table::{NodeTable, NodeTableRow};
 #[doc(hidden)]

@@ -8,7 +8,7 @@ pub struct AllocsLost {
     count: usize,
     nodes: NameList,
     /// The nodes are disconnected, so the allocations may still run.
-    pub is_disconnected: bool,
+    is_disconnected: bool,
 }
 
 impl Check for AllocsLost {
@@ -19,7 +19,17 @@ impl Check for AllocsLost {
             past: "lost allocations (not counting system jobs)",
         }),
         noun: Some("loss of allocations"),
+        family: CheckFamily::LostAllocations,
+        needs_nodes: true,
+        hides_downtime: true,
         ..CheckInfo::new("allocs_lost")
+    };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -62,5 +72,14 @@ impl Check for AllocsLost {
     fn words(&self, _: Tense) -> String {
         let verb = if self.is_disconnected { "lost contact with" } else { "lost" };
         format!("{verb} {} on {}", counted(self.count, "allocation"), self.nodes)
+    }
+}
+
+impl Symptom {
+    /// Notes that a client has returned with allocations that kept running, so they had only been out of contact.
+    pub fn note_allocs_ran_on(&mut self) {
+        if let Symptom::AllocsLost(lost) = self {
+            lost.is_disconnected = true;
+        }
     }
 }

@@ -21,10 +21,14 @@ pub fn awaits_promotion(deployment: &Deployment) -> bool {
 }
 
 impl Check for AwaitingPromotion {
-    const INFO: CheckInfo = CheckInfo {
+    const INFO: CheckInfo =
+        CheckInfo { family: CheckFamily::WaitingDeployment, ..CheckInfo::new("awaiting_promotion") };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
         hiding_time: HidingTime::Never,
-        family: CheckFamily::WaitingDeployment,
-        ..CheckInfo::new("awaiting_promotion")
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -5,7 +5,7 @@ use super::*;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CannotStart {
     failure: FailedTaskFacts,
-    pub(super) scope: FailureScope,
+    scope: FailureScope,
 }
 
 impl Check for CannotStart {
@@ -15,6 +15,13 @@ impl Check for CannotStart {
         noun: Some("failure to start"),
         has_answer_in_reason: true,
         ..CheckInfo::new("cannot_start")
+    };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -36,5 +43,13 @@ impl Check for CannotStart {
 
     fn failure(&self) -> Option<&FailedTaskFacts> {
         Some(&self.failure)
+    }
+
+    fn scope(&self) -> Option<&FailureScope> {
+        Some(&self.scope)
+    }
+
+    fn scope_mut(&mut self) -> Option<&mut FailureScope> {
+        Some(&mut self.scope)
     }
 }

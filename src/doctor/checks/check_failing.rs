@@ -12,6 +12,13 @@ impl Check for CheckFailing {
         plural: Some(PluralPhrase { present: "fail a health check", past: "failed a health check" }),
         ..CheckInfo::new("check_failing")
     };
+    const GATE: GateRole = GateRole::JudgedByAllocations;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let allocs: Vec<_> = job.failing_checks().filter(|alloc| job.is_group_short(*alloc)).collect();

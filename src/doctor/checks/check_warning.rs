@@ -11,7 +11,7 @@ pub struct CheckWarning {
     check: UnsoundCheck,
     /// Set if the check fails in new allocations that still have time, and none of their version and group passes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub new_version: Option<u64>,
+    new_version: Option<u64>,
     /// The group of those new allocations, if the job has several.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     group: Option<String>,
@@ -22,6 +22,13 @@ impl Check for CheckWarning {
         rank: CheckRank::SideEffect,
         plural: Some(PluralPhrase { present: "do not pass a health check", past: "did not pass a health check" }),
         ..CheckInfo::new("check_warning")
+    };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -60,6 +67,13 @@ impl Check for CheckWarning {
 
     fn reason(&self, wording: Wording) -> Option<String> {
         Some(self.check.words(wording.tense))
+    }
+}
+
+impl Symptom {
+    /// Returns true if a new version, which still has time, does not pass a health check.
+    pub fn is_early_check_failure(&self) -> bool {
+        matches!(self, Symptom::CheckWarning(warning) if warning.new_version.is_some())
     }
 }
 

@@ -19,6 +19,13 @@ impl Check for ChecksFailed {
         }),
         ..CheckInfo::new("checks_failed")
     };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         // A canary beside working allocations has taken nobody's place, so it does not explain what their group lacks.

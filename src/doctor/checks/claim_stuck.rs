@@ -58,6 +58,13 @@ impl AwaitedController {
 impl Check for ClaimStuck {
     const INFO: CheckInfo =
         CheckInfo { blocks_others: true, has_answer_in_reason: true, ..CheckInfo::new("claim_stuck") };
+    const GATE: GateRole = GateRole::NotAboutJobs;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
     const BEFORE_REASON: &'static str = "; ";
 
     fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {

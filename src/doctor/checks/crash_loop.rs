@@ -1,13 +1,13 @@
 //! A task fails again and again, whether its client restarts it or the scheduler replaces it.
 
 use super::*;
-use crate::cluster::health::tasks::TrackedTask;
+
 use crate::doctor::cluster::failures::FailingTask;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CrashLoop {
     failure: FailedTaskFacts,
-    pub(super) scope: FailureScope,
+    scope: FailureScope,
     /// The restarts in the current allocation.
     restarts: u64,
     /// The failures in a row, in this allocation and those before it.
@@ -17,24 +17,20 @@ pub struct CrashLoop {
     has_other_allocs: bool,
 }
 
-impl CrashLoop {
-    /// Takes the number of failures from the task, if it has had more of those that began at `since`.
-    pub fn recount(&mut self, task: &TrackedTask, since: Mark) {
-        if let Some(run) = &task.run
-            && run.first == since
-            && *task.name == *self.failure.task
-        {
-            self.failures = self.failures.max(run.count);
-        }
-    }
-}
-
 impl Check for CrashLoop {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::ExplainsShortfall,
         plural: Some(PluralPhrase { present: "are crash-looping", past: "were crash-looping" }),
-        hiding_time: HidingTime::UpTo(UNRELATED_FAILURES),
+        family: CheckFamily::CrashLoop,
+        hides_downtime: true,
         ..CheckInfo::new("crash_loop")
+    };
+    const GATE: GateRole = GateRole::JudgedByAllocations;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::UpTo(UNRELATED_FAILURES),
+        end_in_gap: EndInGap::AtLastStart,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -61,6 +57,14 @@ impl Check for CrashLoop {
         Some(&self.failure)
     }
 
+    fn scope(&self) -> Option<&FailureScope> {
+        Some(&self.scope)
+    }
+
+    fn scope_mut(&mut self) -> Option<&mut FailureScope> {
+        Some(&mut self.scope)
+    }
+
     fn reason(&self, wording: Wording) -> Option<String> {
         let often = if self.restarts.saturating_add(1) < self.failures as u64 {
             format!("{} failures in a row", self.failures)
@@ -70,6 +74,22 @@ impl Check for CrashLoop {
         // Once the loop has ended, a reader takes the number for the total.
         let bound = if self.has_other_allocs && wording.tense == Tense::Past { "at least " } else { "" };
         Some(format!("{}, {bound}{often}", wording.failure(&self.failure)))
+    }
+
+    /// Counts the failure that ends the loop. The check does not find the loop then, because no retry follows.
+    fn note_end(&mut self, job: &JobKey, since: Mark, cluster: &ClusterView<'_>) {
+        for task in cluster.state.allocs_of(job).flat_map(|alloc| &cluster.health.alloc(&alloc.id).tasks) {
+            if let Some(run) = &task.run
+                && run.first == since
+                && *task.name == *self.failure.task
+            {
+                self.failures = self.failures.max(run.count);
+            }
+        }
+    }
+
+    fn may_have_begun_unseen(job: &CheckedJob<'_>, since: Mark) -> bool {
+        job.may_have_failed_before_replay(since)
     }
 }
 

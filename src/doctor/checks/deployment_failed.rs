@@ -44,8 +44,14 @@ impl Check for DeploymentFailed {
         plural: Some(PluralPhrase { present: "have failed deployments", past: "had failed deployments" }),
         noun: Some("failed deployment"),
         is_restated_by: |act| matches!(act, ActChange::MarkedFailed),
-        hiding_time: HidingTime::UntilNewVersion,
         ..CheckInfo::new("deployment_failed")
+    };
+    const GATE: GateRole = GateRole::JudgedByAllocations;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::UntilNewVersion,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSigns(|unseen| vec![EndingSign::NewVersion, EndingSign::JobStopped, unseen.forgotten]),
+        reload: None,
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

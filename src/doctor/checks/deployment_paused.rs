@@ -11,9 +11,15 @@ pub struct DeploymentPaused {
 impl Check for DeploymentPaused {
     const INFO: CheckInfo = CheckInfo {
         is_restated_by: |act| matches!(act, ActChange::Paused),
-        hiding_time: HidingTime::Never,
         family: CheckFamily::WaitingDeployment,
         ..CheckInfo::new("deployment_paused")
+    };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Never,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -37,6 +37,13 @@ impl Check for DeploymentReverted {
         is_restated_by: |act| matches!(act, ActChange::MarkedFailed),
         ..CheckInfo::new("deployment_reverted")
     };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let failed = rolled_back(job)?;
@@ -79,5 +86,9 @@ impl Check for DeploymentReverted {
             clauses.push(format!("{allocs} still {verb} version {} ({ids})", self.deployment.version));
         }
         (!clauses.is_empty()).then(|| clauses.join("; "))
+    }
+
+    fn note_stage_of_outage(open: &mut OpenProblems, start: Index) {
+        open.rollback_in_outage.get_or_insert(start);
     }
 }

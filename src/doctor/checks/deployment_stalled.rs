@@ -36,9 +36,15 @@ impl Check for DeploymentStalled {
     const INFO: CheckInfo = CheckInfo {
         rank: CheckRank::Result,
         noun: Some("stalled deployment"),
-        hiding_time: HidingTime::UpTo(STEADY_RUN),
         family: CheckFamily::WaitingDeployment,
         ..CheckInfo::new("deployment_stalled")
+    };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::UpTo(STEADY_RUN),
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -96,6 +102,10 @@ impl Check for DeploymentStalled {
             }
         };
         Some(format!("{}; {} of {} healthy{older}", self.reason.words(wording), self.healthy, self.wanted))
+    }
+
+    fn note_open_problem(open: &mut OpenProblems, since: Mark) {
+        open.stalled_since = Some(since);
     }
 }
 

@@ -32,9 +32,15 @@ impl Check for DrainUnfinished {
         plural: Some(PluralPhrase { present: "are draining", past: "were draining" }),
         quotes_jobs_on_node: true,
         is_restated_by: |act| matches!(act, ActChange::DrainStarted { message: None }),
-        hiding_time: HidingTime::Never,
         family: CheckFamily::Maintenance,
         ..CheckInfo::new("drain_unfinished")
+    };
+    const GATE: GateRole = GateRole::NotAboutJobs;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Never,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -32,8 +32,15 @@ impl Check for DriverUnhealthy {
         plural: Some(PluralPhrase { present: "have a broken driver", past: "had a broken driver" }),
         blocks_others: true,
         is_restated_by: |act| matches!(act, ActChange::Reregistered { .. }),
-        hiding_time: HidingTime::UpTo(jiff::SignedDuration::ZERO),
+        is_reported_late: true,
         ..CheckInfo::new("driver_unhealthy")
+    };
+    const GATE: GateRole = GateRole::NotAboutJobs;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::UpTo(jiff::SignedDuration::ZERO),
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {

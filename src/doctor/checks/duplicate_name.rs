@@ -17,7 +17,14 @@ pub struct DuplicateName {
 }
 
 impl Check for DuplicateName {
-    const INFO: CheckInfo = CheckInfo { hiding_time: HidingTime::Never, ..CheckInfo::new("duplicate_name") };
+    const INFO: CheckInfo = CheckInfo::new("duplicate_name");
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Never,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
     const BEFORE_REASON: &'static str = "; ";
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

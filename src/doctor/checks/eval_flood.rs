@@ -15,6 +15,13 @@ pub enum EvalFlood {
 impl Check for EvalFlood {
     const INFO: CheckInfo =
         CheckInfo { rank: CheckRank::SideEffect, blocks_others: true, ..CheckInfo::new("eval_flood") };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let rate = job.tracked.evals.as_ref()?;
@@ -60,5 +67,19 @@ impl Check for EvalFlood {
             }
             EvalFlood::Backlog(pending) => format!("{} a flood of {pending} pending evaluations", tense.has()),
         }
+    }
+
+    fn backlog(&self) -> Option<usize> {
+        if let EvalFlood::Backlog(pending) = self { Some(*pending) } else { None }
+    }
+
+    fn set_backlog(&mut self, evals: usize) {
+        if let EvalFlood::Backlog(pending) = self {
+            *pending = evals;
+        }
+    }
+
+    fn may_have_begun_unseen(job: &CheckedJob<'_>, since: Mark) -> bool {
+        since.is_within(FLOOD_WINDOW, job.cluster.health.replayed_from)
     }
 }

@@ -21,6 +21,13 @@ impl Check for EvalsFailing {
         family: CheckFamily::FailedEvaluations,
         ..CheckInfo::new("evals_failing")
     };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let failed = job.tracked.failed_evals.as_deref().filter(|_| !job.row.stop)?;

@@ -13,6 +13,13 @@ pub struct FrequentElections {
 
 impl Check for FrequentElections {
     const INFO: CheckInfo = CheckInfo::new("frequent_elections");
+    const GATE: GateRole = GateRole::NotAboutJobs;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithTime,
+        reload: None,
+    };
 
     fn servers<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let elections = cluster.tracker.elections.filter(|elections| elections.count >= TO_MENTION)?;

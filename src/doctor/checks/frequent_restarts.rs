@@ -21,7 +21,15 @@ impl Check for FrequentRestarts {
         plural: Some(PluralPhrase { present: "keep restarting", past: "kept restarting" }),
         rank: CheckRank::Result,
         is_series: true,
+        covered_by: Some(CheckId::CrashLoop),
         ..CheckInfo::new("frequent_restarts")
+    };
+    const GATE: GateRole = GateRole::JudgedByAllocations;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::AtLastEvent,
+        ending: Ending::WithSigns(|_| vec![EndingSign::NewVersion, EndingSign::JobStopped, EndingSign::Gap]),
+        reload: None,
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -19,6 +19,13 @@ impl Check for FrequentRollbacks {
         plural: Some(PluralPhrase { present: "keep being rolled back", past: "kept being rolled back" }),
         ..CheckInfo::new("frequent_rollbacks")
     };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::AtLastEvent,
+        ending: Ending::WithSigns(|_| vec![EndingSign::VersionAccepted, EndingSign::JobStopped, EndingSign::Gap]),
+        reload: None,
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let rollbacks = job.tracked.rollout.rollbacks.as_deref()?;

@@ -15,6 +15,13 @@ impl Check for GroupReplaced {
         family: CheckFamily::Replacement,
         ..CheckInfo::new("group_replaced")
     };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let outage = interrupted::outages_to_list(job).find(|outage| outage.replaced_group.is_some())?;

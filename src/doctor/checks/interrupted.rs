@@ -27,7 +27,15 @@ impl Check for Interrupted {
         is_vague: true,
         noun: Some("interruption"),
         family: CheckFamily::Replacement,
+        is_placeholder: true,
         ..CheckInfo::new("interrupted")
+    };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

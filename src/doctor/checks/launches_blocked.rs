@@ -27,6 +27,13 @@ pub struct LaunchesBlocked {
 
 impl Check for LaunchesBlocked {
     const INFO: CheckInfo = CheckInfo { rank: CheckRank::Result, ..CheckInfo::new("launches_blocked") };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let cluster = job.cluster;

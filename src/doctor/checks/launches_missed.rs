@@ -16,6 +16,13 @@ impl Check for LaunchesMissed {
         plural: Some(PluralPhrase { present: "miss launches", past: "missed launches" }),
         ..CheckInfo::new("launches_missed")
     };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let cluster = job.cluster;

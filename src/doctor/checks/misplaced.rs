@@ -13,8 +13,14 @@ pub struct Misplaced {
 }
 
 impl Check for Misplaced {
-    const INFO: CheckInfo =
-        CheckInfo { hiding_time: HidingTime::Never, has_answer_in_reason: true, ..CheckInfo::new("misplaced") };
+    const INFO: CheckInfo = CheckInfo { has_answer_in_reason: true, ..CheckInfo::new("misplaced") };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Never,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let cluster = job.cluster;

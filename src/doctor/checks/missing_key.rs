@@ -14,8 +14,14 @@ pub struct MissingKey {
 impl Check for MissingKey {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "cannot be decrypted", past: "could not be decrypted" }),
-        hiding_time: HidingTime::Never,
         ..CheckInfo::new("missing_key")
+    };
+    const GATE: GateRole = GateRole::NotAboutJobs;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Never,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn row<'e>(_: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -16,6 +16,13 @@ pub struct MissingVolume {
 
 impl Check for MissingVolume {
     const INFO: CheckInfo = CheckInfo { has_answer_in_reason: true, ..CheckInfo::new("missing_volume") };
+    const GATE: GateRole = GateRole::NotAboutJobs;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
 
     fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let claim = row.volume_claim()?;

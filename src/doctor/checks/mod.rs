@@ -8,6 +8,7 @@ mod check_failing;
 mod check_warning;
 mod checks_failed;
 mod claim_stuck;
+mod continuity;
 mod crash_loop;
 mod deployment_failed;
 mod deployment_paused;
@@ -65,8 +66,9 @@ use crate::cluster::health::runs::FailedTaskFacts;
 use crate::cluster::health::thresholds::*;
 use crate::cluster::words::{Tense, counted, time_span};
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
-use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob, RunningCopies};
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob, OpenProblems, RunningCopies};
 use crate::doctor::cluster::nodes;
+use crate::doctor::cluster::tracker::Tracker;
 use crate::doctor::cluster::tracker::tokens::TrackedToken;
 use crate::doctor::cluster::view::{CheckedNode, CheckedObject, ClusterView};
 use crate::doctor::settings::NomadReaction;
@@ -77,11 +79,11 @@ use crate::doctor::types::shared_error::SharedError;
 use crate::doctor::types::terms::ProblemObject;
 use crate::doctor::types::wording::{SymptomPhrase, Wording};
 use crate::fsm::table::{RowKey, TableRow};
-use crate::types::JobKey;
+use crate::types::{Index, JobKey};
 use answer::diagnosis::{Diagnosis, LazyDiagnosis, found};
-pub(crate) use eval_flood::EvalFlood;
-pub(crate) use info::{CheckFamily, CheckInfo, CheckRank, CheckRole, HidingTime, PluralPhrase};
-pub(crate) use scheduler_paused::SchedulerPaused;
+pub(crate) use continuity::{Continuity, EndInGap, Ending, EndingSign, HidingTime, RecordedSymptom, UnseenSymptom};
+pub(crate) use info::{CheckFamily, CheckInfo, CheckRank, CheckRole, GateRole, PluralPhrase, Silence};
+pub(crate) use runs_failing::FailedRunCount;
 use support::failures::FailureScope;
 
 /// A check looks for one symptom. The type that implements it holds the facts of that symptom, which ledgers store.
@@ -91,6 +93,8 @@ use support::failures::FailureScope;
 /// health or in the tracker. They run after every entry that touches an object, so slow work belongs inside [`found`].
 trait Check {
     const INFO: CheckInfo;
+    const GATE: GateRole;
+    const CONTINUITY: Continuity;
 
     /// What stands between the words and the reason when they form one sentence.
     const BEFORE_REASON: &'static str = ": ";
@@ -107,6 +111,47 @@ trait Check {
     fn failure(&self) -> Option<&FailedTaskFacts> {
         None
     }
+
+    /// Returns which allocations have the failure, and when they are tried again, if the symptom says that.
+    fn scope(&self) -> Option<&FailureScope> {
+        None
+    }
+
+    fn scope_mut(&mut self) -> Option<&mut FailureScope> {
+        None
+    }
+
+    /// Returns how many evaluations wait for the scheduler, if the symptom says that. The number changes with nearly
+    /// every entry, so a ledger stores it apart from the other facts.
+    fn backlog(&self) -> Option<usize> {
+        None
+    }
+
+    fn set_backlog(&mut self, _evals: usize) {}
+
+    /// Returns the jobs that provide the broken object, such as a plugin. The answer about each of them has the problem.
+    fn providing_jobs(&self, _is_ended_warning: bool) -> &[JobKey] {
+        &[]
+    }
+
+    /// Completes the facts of a job's symptom that began at `since`, when the check no longer finds it.
+    fn note_end(&mut self, _job: &JobKey, _since: Mark, _cluster: &ClusterView<'_>) {}
+
+    /// Returns true if garbage collection before the replay's first state can have hidden a start before `since`.
+    fn may_have_begun_unseen(_job: &CheckedJob<'_>, _since: Mark) -> bool {
+        false
+    }
+
+    /// Returns true if the problem of a node or of the servers stays open after garbage collection has removed its symptom.
+    fn outlasts_collection(_cluster: &ClusterView<'_>) -> bool {
+        false
+    }
+
+    /// Tells the next examination of a job that this check has had a problem of its own open since a moment.
+    fn note_open_problem(_open: &mut OpenProblems, _since: Mark) {}
+
+    /// Tells the next examination of a job that its current or last outage got this check's symptom at an entry.
+    fn note_stage_of_outage(_open: &mut OpenProblems, _start: Index) {}
 
     fn job<'e>(_job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         None
@@ -181,22 +226,45 @@ macro_rules! checks {
             }
         })*
 
+        /// These functions forward to the item of [`Check`] that has the same name.
         impl CheckId {
             pub const ALL: &[CheckId] = &[$(CheckId::$check,)*];
 
             pub fn info(self) -> &'static CheckInfo {
-                match self {
-                    $(CheckId::$check => &<$module::$check as Check>::INFO,)*
-                }
+                match self { $(CheckId::$check => &$module::$check::INFO,)* }
+            }
+
+            #[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only a running cluster has a gate"))]
+            pub fn gate(self) -> GateRole {
+                match self { $(CheckId::$check => $module::$check::GATE,)* }
+            }
+
+            pub fn continuity(self) -> &'static Continuity {
+                match self { $(CheckId::$check => &$module::$check::CONTINUITY,)* }
             }
 
             pub fn run<'e>(self, object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
-                match self {
-                    $(CheckId::$check => <$module::$check as Check>::run(object, cluster),)*
-                }
+                match self { $(CheckId::$check => $module::$check::run(object, cluster),)* }
+            }
+
+            pub fn may_have_begun_unseen(self, job: &CheckedJob<'_>, since: Mark) -> bool {
+                match self { $(CheckId::$check => $module::$check::may_have_begun_unseen(job, since),)* }
+            }
+
+            pub fn outlasts_collection(self, cluster: &ClusterView<'_>) -> bool {
+                match self { $(CheckId::$check => $module::$check::outlasts_collection(cluster),)* }
+            }
+
+            pub fn note_open_problem(self, open: &mut OpenProblems, since: Mark) {
+                match self { $(CheckId::$check => $module::$check::note_open_problem(open, since),)* }
+            }
+
+            pub fn note_stage_of_outage(self, open: &mut OpenProblems, start: Index) {
+                match self { $(CheckId::$check => $module::$check::note_stage_of_outage(open, start),)* }
             }
         }
 
+        /// These functions forward to the method of [`Check`] that has the same name.
         impl Symptom {
             pub fn check(&self) -> CheckId {
                 match self {
@@ -213,10 +281,34 @@ macro_rules! checks {
             }
 
             pub fn failure(&self) -> Option<&FailedTaskFacts> {
+                match self { $(Symptom::$check(facts) => facts.failure(),)* Symptom::Older(_) => None }
+            }
+
+            pub fn scope(&self) -> Option<&FailureScope> {
+                match self { $(Symptom::$check(facts) => facts.scope(),)* Symptom::Older(_) => None }
+            }
+
+            pub fn scope_mut(&mut self) -> Option<&mut FailureScope> {
+                match self { $(Symptom::$check(facts) => facts.scope_mut(),)* Symptom::Older(_) => None }
+            }
+
+            pub fn backlog(&self) -> Option<usize> {
+                match self { $(Symptom::$check(facts) => facts.backlog(),)* Symptom::Older(_) => None }
+            }
+
+            pub fn set_backlog(&mut self, evals: usize) {
+                match self { $(Symptom::$check(facts) => facts.set_backlog(evals),)* Symptom::Older(_) => {} }
+            }
+
+            pub fn providing_jobs(&self, is_ended_warning: bool) -> &[JobKey] {
                 match self {
-                    $(Symptom::$check(facts) => facts.failure(),)*
-                    Symptom::Older(_) => None,
+                    $(Symptom::$check(facts) => facts.providing_jobs(is_ended_warning),)*
+                    Symptom::Older(_) => &[],
                 }
+            }
+
+            pub fn note_end(&mut self, job: &JobKey, since: Mark, cluster: &ClusterView<'_>) {
+                match self { $(Symptom::$check(facts) => facts.note_end(job, since, cluster),)* Symptom::Older(_) => {} }
             }
         }
     };
@@ -279,27 +371,17 @@ checks! {
 }
 
 impl Symptom {
-    /// Returns which allocations have the symptom, and when they are tried again, if the symptom is a failure.
-    pub fn scope(&self) -> Option<&FailureScope> {
-        match self {
-            Symptom::CannotStart(facts) => Some(&facts.scope),
-            Symptom::CrashLoop(facts) => Some(&facts.scope),
-            Symptom::TaskFailed(facts) => Some(&facts.scope),
-            _ => None,
-        }
-    }
-
-    pub fn scope_mut(&mut self) -> Option<&mut FailureScope> {
-        match self {
-            Symptom::CannotStart(facts) => Some(&mut facts.scope),
-            Symptom::CrashLoop(facts) => Some(&mut facts.scope),
-            Symptom::TaskFailed(facts) => Some(&mut facts.scope),
-            _ => None,
-        }
+    /// Returns true if an older release stored the symptom as a sentence, so that it has no facts.
+    pub fn is_older(&self) -> bool {
+        matches!(self, Symptom::Older(_))
     }
 }
 
 impl CheckId {
+    pub fn of_family(family: CheckFamily) -> impl Iterator<Item = CheckId> {
+        CheckId::ALL.iter().copied().filter(move |check| check.info().family == family)
+    }
+
     /// `None` for `wrong_count`, and for a check of a later release.
     pub fn named(name: &str) -> Option<Self> {
         CheckId::ALL.iter().copied().find(|check| check.name() == name)

@@ -12,7 +12,7 @@ pub struct NodeDown {
     /// A newer node has the same name.
     has_successor: bool,
     /// No job lacks an allocation that it lost with this node. The review withdraws this if a job may wait for the node.
-    pub(in crate::doctor) is_harmless: bool,
+    is_harmless: bool,
 }
 
 impl Check for NodeDown {
@@ -21,9 +21,15 @@ impl Check for NodeDown {
         plural: Some(PluralPhrase { present: "went down", past: "went down" }),
         blocks_others: true,
         is_restated_by: |act| matches!(act, ActChange::MissedHeartbeat { restore: None } | ActChange::MarkedDown),
-        hiding_time: HidingTime::UpTo(jiff::SignedDuration::ZERO),
-        family: CheckFamily::Heartbeats,
+        family: CheckFamily::Heartbeats(Silence::Lasting),
         ..CheckInfo::new("node_down")
+    };
+    const GATE: GateRole = GateRole::NotAboutJobs;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::UpTo(jiff::SignedDuration::ZERO),
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -59,6 +65,20 @@ impl Check for NodeDown {
             _ => String::new(),
         };
         format!("{} {}{rest}", tense.is(), self.status)
+    }
+
+    /// Nomad collects a dead node, which does not bring it back.
+    fn outlasts_collection(_: &ClusterView<'_>) -> bool {
+        true
+    }
+}
+
+impl Symptom {
+    /// Takes back the claim that no job misses a dead node.
+    pub fn withdraw_all_clear(&mut self) {
+        if let Symptom::NodeDown(down) = self {
+            down.is_harmless = false;
+        }
     }
 }
 

@@ -17,9 +17,15 @@ pub struct NodeFlapping {
 impl Check for NodeFlapping {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "are flapping", past: "were flapping" }),
-        hiding_time: HidingTime::UpTo(NODE_FAILURES.longest_gap),
-        family: CheckFamily::Heartbeats,
+        family: CheckFamily::Heartbeats(Silence::Repeated),
         ..CheckInfo::new("node_flapping")
+    };
+    const GATE: GateRole = GateRole::NotAboutJobs;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::UpTo(NODE_FAILURES.longest_gap),
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithTime,
+        reload: None,
     };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -17,6 +17,13 @@ pub struct NodeIdShared {
 
 impl Check for NodeIdShared {
     const INFO: CheckInfo = CheckInfo { is_listed_by_id: true, ..CheckInfo::new("node_id_shared") };
+    const GATE: GateRole = GateRole::NotAboutJobs;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithTime,
+        reload: None,
+    };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {
         let acts = node.cluster.health.acts.on(&ActTarget::NodeSetup(node.row.id.clone()));

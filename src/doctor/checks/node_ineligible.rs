@@ -13,9 +13,15 @@ impl Check for NodeIneligible {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "are ineligible", past: "were ineligible" }),
         is_restated_by: |act| matches!(act, ActChange::MadeIneligible { were_plans_rejected: false }),
-        hiding_time: HidingTime::Never,
         family: CheckFamily::Maintenance,
         ..CheckInfo::new("node_ineligible")
+    };
+    const GATE: GateRole = GateRole::NotAboutJobs;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Never,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {

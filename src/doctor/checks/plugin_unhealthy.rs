@@ -14,7 +14,7 @@ pub struct PluginUnhealthy {
     failure: PluginFailure,
     /// The jobs that provide any part of the plugin.
     #[serde(default)]
-    pub jobs: Vec<JobKey>,
+    jobs: Vec<JobKey>,
     /// The names of the jobs that provide the unhealthy part.
     #[serde(default)]
     unhealthy_jobs: Option<NameList>,
@@ -35,8 +35,14 @@ enum PluginFailure {
 }
 
 impl Check for PluginUnhealthy {
-    const INFO: CheckInfo =
-        CheckInfo { blocks_others: true, hiding_time: HidingTime::Never, ..CheckInfo::new("plugin_unhealthy") };
+    const INFO: CheckInfo = CheckInfo { blocks_others: true, ..CheckInfo::new("plugin_unhealthy") };
+    const GATE: GateRole = GateRole::NotAboutJobs;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Never,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
     const BEFORE_REASON: &'static str = "; ";
 
     fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -121,5 +127,9 @@ impl Check for PluginUnhealthy {
         let reports = wording.tense.pick("reports", "reported");
         let report = self.report.as_ref().map(|text| format!("a node {reports}: {}", wording.message(text)));
         jobs.into_iter().chain(report).reduce(|jobs, report| format!("{jobs}; {report}"))
+    }
+
+    fn providing_jobs(&self, _: bool) -> &[JobKey] {
+        &self.jobs
     }
 }

@@ -17,6 +17,13 @@ impl Check for Preempted {
         noun: Some("preemption"),
         ..CheckInfo::new("preempted")
     };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let evicted = job.unsettled().iter().copied().filter(|alloc| !alloc.row.preempted_by.is_empty());

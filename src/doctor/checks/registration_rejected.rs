@@ -8,8 +8,14 @@ pub struct RegistrationRejected;
 impl Check for RegistrationRejected {
     const INFO: CheckInfo = CheckInfo {
         is_restated_by: |act| matches!(act, ActChange::SwitchedOn { .. }),
-        hiding_time: HidingTime::Never,
         ..CheckInfo::new("registration_rejected")
+    };
+    const GATE: GateRole = GateRole::NotAboutJobs;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Never,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn scheduler<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {

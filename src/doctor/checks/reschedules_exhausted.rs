@@ -14,8 +14,14 @@ impl Check for ReschedulesExhausted {
         role: CheckRole::ExplainsShortfall,
         rank: CheckRank::Stage,
         noun: Some("final failure"),
-        hiding_time: HidingTime::UpTo(UNRELATED_FAILURES),
         ..CheckInfo::new("reschedules_exhausted")
+    };
+    const GATE: GateRole = GateRole::Shortfall;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::UpTo(UNRELATED_FAILURES),
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -20,6 +20,13 @@ impl Check for RunUnfinished {
         noun: Some("unfinished run"),
         ..CheckInfo::new("run_unfinished")
     };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
 
     fn run<'e>(object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let job = if let CheckedObject::Job(job) = object { Some(job) } else { None };

@@ -1,24 +1,33 @@
 //! The newest children of a periodic or parameterized job all failed, were killed or timed out.
 
 use super::*;
-use crate::cluster::health::parent_runs::{FailedRuns, RunCountCertainty};
-use crate::cluster::health::runs::RunOutcome;
+use crate::cluster::health::parent_runs::{ChildRun, FailedRuns, RunCountCertainty};
+use crate::cluster::health::run_tally::SUCCESSES_TO_RECOVER;
+use crate::cluster::health::runs::{RunEnd, RunOutcome};
+use crate::fsm::id::Id;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunsFailing {
-    pub count: usize,
+    count: usize,
     #[serde(default, skip_serializing_if = "RunCountCertainty::is_exact")]
-    pub(in crate::doctor) certainty: RunCountCertainty,
+    certainty: RunCountCertainty,
     /// How the last of these runs ended.
     pub outcome: RunOutcome,
     /// A few runs have succeeded between these failures.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(in crate::doctor) has_successes: bool,
+    has_successes: bool,
 }
 
 impl Check for RunsFailing {
     const INFO: CheckInfo =
         CheckInfo { is_series: true, family: CheckFamily::FailedRuns, ..CheckInfo::new("runs_failing") };
+    const GATE: GateRole = GateRole::FailedRuns;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSigns(ending_signs),
+        reload: Some(reload),
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let runs = job.tracked.runs().failing.as_ref()?;
@@ -80,6 +89,14 @@ impl Check for RunsFailing {
         let RunOutcome::Failed(failure) = &self.outcome else { return None };
         failure.as_ref()
     }
+
+    fn may_have_begun_unseen(job: &CheckedJob<'_>, _: Mark) -> bool {
+        job.tracked.runs().failing.as_ref().is_some_and(|runs| !runs.certainty.is_exact())
+    }
+
+    fn note_open_problem(open: &mut OpenProblems, _: Mark) {
+        open.has_failing_runs = true;
+    }
 }
 
 fn effect(job: &CheckedJob<'_>, runs: &FailedRuns) -> SymptomEffect {
@@ -115,4 +132,62 @@ fn effect(job: &CheckedJob<'_>, runs: &FailedRuns) -> SymptomEffect {
         chance: tally.chance_of_streak(),
         is_usual: tally.fails_as_usual(),
     }
+}
+
+/// How many runs have failed. A ledger adds up the counts of several replays.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct FailedRunCount {
+    pub count: usize,
+    pub certainty: RunCountCertainty,
+}
+
+impl Symptom {
+    /// Returns `None` unless the symptom is that runs fail.
+    pub fn failed_runs(&self) -> Option<FailedRunCount> {
+        let Symptom::RunsFailing(runs) = self else { return None };
+        Some(FailedRunCount { count: runs.count, certainty: runs.certainty })
+    }
+
+    pub fn set_failed_runs(&mut self, failed: FailedRunCount) {
+        if let Symptom::RunsFailing(runs) = self {
+            runs.count = failed.count;
+            runs.certainty = failed.certainty;
+        }
+    }
+}
+
+/// One success ends a streak of failures. A job that has had successes all along needs several.
+fn ending_signs(unseen: UnseenSymptom<'_>) -> Vec<EndingSign> {
+    let has_successes = matches!(unseen.symptom, Some(Symptom::RunsFailing(runs)) if runs.has_successes);
+    let successes = if has_successes { SUCCESSES_TO_RECOVER } else { 1 };
+    vec![EndingSign::RunsSucceeded(successes), EndingSign::JobStopped, EndingSign::Restore]
+}
+
+/// Garbage collection removes failed runs, but they still count.
+fn reload(recorded: RecordedSymptom<'_>, tracker: &mut Tracker) {
+    let RecordedSymptom { object: parent, since, evidence, state, .. } = recorded;
+    let (count, certainty, outcome) = match recorded.symptom {
+        Symptom::RunsFailing(runs) => (runs.count, runs.certainty, runs.outcome.clone()),
+        Symptom::Older(older) => {
+            (count_in_older_words(&older.words).unwrap_or(1), RunCountCertainty::Exact, RunOutcome::Failed(None))
+        }
+        _ => return,
+    };
+    if state.job(&parent).is_none() {
+        return;
+    }
+    let Some(child) = evidence.jobs.first() else { return };
+    let Some(alloc) = evidence.allocations.first() else { return };
+    let child = JobKey::new(parent.namespace.clone(), &**child);
+    let end = RunEnd::new(outcome, since, Id::new(alloc));
+    // The launches have been collected, and the first failure is the closest entry that is known.
+    let last = ChildRun { child, launch: since.index, group: Box::default(), end };
+    let runs = FailedRuns { since, first_launch: since.index, count, certainty, last };
+    tracker.health.reload_failed_runs(&parent, runs, recorded.known_through, state);
+}
+
+/// The ledgers of 0.3.0 and earlier have the number of failed runs only in their sentence.
+fn count_in_older_words(words: &str) -> Option<usize> {
+    let (count, _) = words.strip_prefix("failed in its last ")?.split_once(" runs")?;
+    count.parse().ok()
 }

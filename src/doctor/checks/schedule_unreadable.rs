@@ -6,7 +6,14 @@ use super::*;
 pub struct ScheduleUnreadable;
 
 impl Check for ScheduleUnreadable {
-    const INFO: CheckInfo = CheckInfo { hiding_time: HidingTime::Never, ..CheckInfo::new("schedule_unreadable") };
+    const INFO: CheckInfo = CheckInfo::new("schedule_unreadable");
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Never,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         if !job.is_scheduled() || job.model()?.periodic().is_readable() {

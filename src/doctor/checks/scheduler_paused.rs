@@ -7,7 +7,7 @@ pub const SETTING: &str = "PauseEvalBroker";
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SchedulerPaused {
-    pub pending_evals: usize,
+    pending_evals: usize,
     /// The evidence may lack some evaluations. No ledger is made of such evidence.
     #[serde(skip)]
     is_count_unknown: bool,
@@ -17,8 +17,14 @@ impl Check for SchedulerPaused {
     const INFO: CheckInfo = CheckInfo {
         blocks_others: true,
         is_restated_by: |act| matches!(act, ActChange::SwitchedOn { .. }),
-        hiding_time: HidingTime::Never,
         ..CheckInfo::new("scheduler_paused")
+    };
+    const GATE: GateRole = GateRole::NotAboutJobs;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Never,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn scheduler<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -37,5 +43,13 @@ impl Check for SchedulerPaused {
             return format!("{} paused", tense.is());
         }
         format!("{} paused, with {}", tense.is(), counted(self.pending_evals, "pending evaluation"))
+    }
+
+    fn backlog(&self) -> Option<usize> {
+        Some(self.pending_evals)
+    }
+
+    fn set_backlog(&mut self, evals: usize) {
+        self.pending_evals = evals;
     }
 }

@@ -14,6 +14,13 @@ impl Check for ServiceUnregistered {
         plural: Some(PluralPhrase { present: "lack a service registration", past: "lacked a service registration" }),
         ..CheckInfo::new("service_unregistered")
     };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let mut missing = job.all_missing_registrations().into_iter();

@@ -13,11 +13,18 @@ pub struct StaleService {
     /// The client status of the allocation; `None` if it is gone.
     status: Option<String>,
     #[serde(default)]
-    pub job: Option<JobKey>,
+    job: Option<JobKey>,
 }
 
 impl Check for StaleService {
-    const INFO: CheckInfo = CheckInfo { hiding_time: HidingTime::Never, ..CheckInfo::new("stale_service") };
+    const INFO: CheckInfo = CheckInfo::new("stale_service");
+    const GATE: GateRole = GateRole::NotAboutJobs;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Never,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
 
     fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let id = &row.service()?.alloc_id;
@@ -53,6 +60,11 @@ impl Check for StaleService {
         let points = tense.pick("points", "pointed");
         let status = self.status.as_deref().unwrap_or("gone");
         format!("still {points} to {}, but its allocation {} {} {status}", self.address, self.alloc, tense.is())
+    }
+
+    fn providing_jobs(&self, is_ended_warning: bool) -> &[JobKey] {
+        // Every purge leaves a registration behind for a moment, which says nothing about the job once it is gone.
+        if is_ended_warning { &[] } else { self.job.as_slice() }
     }
 }
 

@@ -31,6 +31,13 @@ impl Check for StillRunning {
         plural: Some(PluralPhrase { present: "still run", past: "still ran" }),
         ..CheckInfo::new("still_running")
     };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
     const BEFORE_REASON: &'static str = "; ";
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -9,7 +9,7 @@ use crate::doctor::cluster::failures::FailingTask;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TaskFailed {
     failure: FailedTaskFacts,
-    pub(super) scope: FailureScope,
+    scope: FailureScope,
     will_retry: bool,
 }
 
@@ -19,8 +19,14 @@ impl Check for TaskFailed {
         rank: CheckRank::Stage,
         is_vague: true,
         noun: Some("task failure"),
-        hiding_time: HidingTime::UpTo(UNRELATED_FAILURES),
         ..CheckInfo::new("task_failed")
+    };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::UpTo(UNRELATED_FAILURES),
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn run<'e>(object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -63,9 +69,21 @@ impl Check for TaskFailed {
         Some(&self.failure)
     }
 
+    fn scope(&self) -> Option<&FailureScope> {
+        Some(&self.scope)
+    }
+
+    fn scope_mut(&mut self) -> Option<&mut FailureScope> {
+        Some(&mut self.scope)
+    }
+
     fn reason(&self, wording: Wording) -> Option<String> {
         let outlook =
             if self.will_retry { String::new() } else { format!(", and {} not restarted", wording.tense.is()) };
         Some(wording.failure(&self.failure) + &outlook)
+    }
+
+    fn may_have_begun_unseen(job: &CheckedJob<'_>, since: Mark) -> bool {
+        job.may_have_failed_before_replay(since)
     }
 }

@@ -9,13 +9,20 @@ use crate::cluster::health::joint_exits::JointExit;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TasksEnded {
     allocs: usize,
-    pub jobs: Vec<JobKey>,
+    jobs: Vec<JobKey>,
 }
 
 impl Check for TasksEnded {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "had their tasks end together", past: "had their tasks end together" }),
         ..CheckInfo::new("tasks_ended")
+    };
+    const GATE: GateRole = GateRole::NotAboutJobs;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -54,6 +61,13 @@ impl Check for TasksEnded {
 
     fn reason(&self, _: Wording) -> Option<String> {
         Some(format!("the tasks were those of {}", NameList::of(self.jobs.iter().map(job_name))))
+    }
+}
+
+impl Symptom {
+    /// Returns the jobs whose tasks ended together on a node. The list is empty for any other symptom.
+    pub fn jobs_in_joint_exit(&self) -> &[JobKey] {
+        if let Symptom::TasksEnded(ended) = self { &ended.jobs } else { &[] }
     }
 }
 

@@ -47,6 +47,13 @@ impl Check for TemplateWaiting {
         has_answer_in_reason: true,
         ..CheckInfo::new("template_waiting")
     };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let live = job.unsettled().iter().filter(|alloc| !alloc.row.is_terminal() && !job.row.stop);

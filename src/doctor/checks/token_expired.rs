@@ -10,6 +10,13 @@ pub struct TokenExpired {
 
 impl Check for TokenExpired {
     const INFO: CheckInfo = CheckInfo::new("token_expired");
+    const GATE: GateRole = GateRole::NotAboutJobs;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithTime,
+        reload: None,
+    };
 
     fn token<'e>(token: &'e TrackedToken, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let uses = token.uses.filter(|_| !token.is_replaced)?;

@@ -42,12 +42,14 @@ pub enum PlacementWait {
     Nothing,
 }
 
-impl TooFewRunning {
+impl Symptom {
     /// Returns true if a system job lacks an allocation on certain nodes.
     pub fn is_missing_from_nodes(&self) -> bool {
-        matches!(self, TooFewRunning::NotPlaced { nodes, .. } if !nodes.is_empty())
+        matches!(self, Symptom::TooFewRunning(TooFewRunning::NotPlaced { nodes, .. }) if !nodes.is_empty())
     }
+}
 
+impl TooFewRunning {
     pub fn is_kept_from_node(&self) -> bool {
         matches!(self, TooFewRunning::NotPlaced { wait: PlacementWait::Node(_), .. })
     }
@@ -90,7 +92,15 @@ impl Check for TooFewRunning {
         plural: Some(PluralPhrase { present: "lack working allocations", past: "lacked working allocations" }),
         is_vague: true,
         noun: Some("shortfall"),
+        needs_nodes: true,
         ..CheckInfo::new("too_few_running")
+    };
+    const GATE: GateRole = GateRole::Shortfall;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -28,7 +28,16 @@ impl Check for Unplaceable {
         quotes_nodes: true,
         noun: Some("failed placement"),
         has_answer_in_reason: true,
+        family: CheckFamily::FailedPlacement,
+        needs_nodes: true,
         ..CheckInfo::new("unplaceable")
+    };
+    const GATE: GateRole = GateRole::Shortfall;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -44,6 +53,28 @@ impl Check for Unplaceable {
 
     fn reason(&self, wording: Wording) -> Option<String> {
         Some(self.obstacles.words(wording)).filter(|words| !words.is_empty())
+    }
+
+    fn may_have_begun_unseen(job: &CheckedJob<'_>, since: Mark) -> bool {
+        let cluster = job.cluster;
+        let first_state = cluster.health.replayed_from;
+        let outage = job.tracked.timeline.ongoing_outage(cluster.now);
+        let was_already_short = outage.is_some_and(|outage| outage.since.or_earlier);
+        // A new version fails in an evaluation of its own, but the version before it may have found no node either.
+        if was_already_short && cluster.has_seen_all_since(since.index) && job.row.job_modify_index > first_state.index
+        {
+            return true;
+        }
+        let earlier_failure = job.tracked.unplaced.as_ref().and_then(|unplaced| unplaced.earlier_failure);
+        earlier_failure.is_some_and(|entry| !cluster.has_seen_all_since(entry))
+            && since.is_within(UNRELATED_FAILURES, first_state)
+    }
+}
+
+impl Symptom {
+    /// Returns the facts of a failed placement.
+    pub fn as_unplaceable(&self) -> Option<&Unplaceable> {
+        if let Symptom::Unplaceable(facts) = self { Some(facts) } else { None }
     }
 }
 

@@ -10,10 +10,13 @@ pub struct VolumeUnreachable {
 }
 
 impl Check for VolumeUnreachable {
-    const INFO: CheckInfo = CheckInfo {
+    const INFO: CheckInfo = CheckInfo { has_answer_in_reason: true, ..CheckInfo::new("volume_unreachable") };
+    const GATE: GateRole = GateRole::NotAboutJobs;
+    const CONTINUITY: Continuity = Continuity {
         hiding_time: HidingTime::Never,
-        has_answer_in_reason: true,
-        ..CheckInfo::new("volume_unreachable")
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn row<'e>(_: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -9,12 +9,16 @@ pub struct VoterLost {
     voters: usize,
 }
 
-impl VoterLost {
-    pub fn ends_with(&self, change: isize) -> bool {
-        self.loss(Mark::default()).is_over(self.voters.saturating_add_signed(change))
+impl Symptom {
+    /// Returns true if the symptom is a loss of voters that this change in their number ends.
+    pub fn ends_with_voters(&self, change: isize) -> bool {
+        let Symptom::VoterLost(lost) = self else { return false };
+        lost.loss(Mark::default()).is_over(lost.voters.saturating_add_signed(change))
     }
+}
 
-    pub fn loss(&self, since: Mark) -> VoterLoss {
+impl VoterLost {
+    fn loss(&self, since: Mark) -> VoterLoss {
         let addresses = self.addresses.shown().cloned().collect();
         VoterLoss { since, addresses, before: self.voters + self.addresses.len() }
     }
@@ -22,6 +26,13 @@ impl VoterLost {
 
 impl Check for VoterLost {
     const INFO: CheckInfo = CheckInfo::new("voter_lost");
+    const GATE: GateRole = GateRole::NotAboutJobs;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSigns(|_| vec![EndingSign::VotersRestored, EndingSign::Gap]),
+        reload: Some(reload),
+    };
 
     fn servers<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let voters = cluster.tracker.voters.count();
@@ -44,5 +55,16 @@ impl Check for VoterLost {
         };
         let left = counted(self.voters, "voter");
         format!("lost the {noun} {}, and {} {left} left{risk}", self.addresses, tense.pick("have", "had"))
+    }
+
+    fn outlasts_collection(cluster: &ClusterView<'_>) -> bool {
+        cluster.tracker.voters.count() <= WITHOUT_RESERVE
+    }
+}
+
+/// A snapshot shows who the voters are, but not that there have been more.
+fn reload(recorded: RecordedSymptom<'_>, tracker: &mut Tracker) {
+    if let Symptom::VoterLost(lost) = recorded.symptom {
+        tracker.voters.reload(lost.loss(recorded.since));
     }
 }

@@ -15,6 +15,13 @@ impl Check for WaitingForScheduler {
         noun: Some("wait for the scheduler"),
         ..CheckInfo::new("waiting_for_scheduler")
     };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         if job.cluster.tracker.scheduler.paused.is_none() && !job.cluster.may_be_paused() {

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use super::episode::Episode;
 use super::{EpisodeKey, Episodes};
 use crate::cluster::health::acts::ActTarget;
-use crate::doctor::checks::{CheckId, CheckRole};
+use crate::doctor::checks::{CheckFamily, CheckId, CheckRole};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::identity::ProblemTopic;
@@ -31,7 +31,7 @@ pub(crate) struct RecordedProblems {
 /// Returns what a recorded problem is about. The other kinds of objects have no symptom that a snapshot can lack.
 fn target_of(problem: &Problem) -> Option<CheckTarget> {
     let own = problem.object_key();
-    let is_of_parent = CheckId::named(&problem.check)? == CheckId::RunsFailing;
+    let is_of_parent = CheckId::named(&problem.check)?.info().family == CheckFamily::FailedRuns;
     let child = if is_of_parent { None } else { problem.evidence.jobs.first() };
     match problem.object_kind {
         ProblemObject::Job => {

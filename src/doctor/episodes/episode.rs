@@ -14,7 +14,8 @@ use super::description::Description;
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::FIRST_ATTEMPT;
 use crate::cluster::health::timeline::{Outage, WorkingCount};
-use crate::doctor::checks::{CheckId, CheckRole, Symptom};
+use crate::doctor::checks::{CheckId, CheckRole};
+use crate::doctor::cluster::job::OpenProblems;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::facts::{DatedError, OtherTargets, ProblemFacts, StageFacts};
@@ -90,7 +91,7 @@ impl Stage {
     }
 
     fn update_worst(&mut self, description: &Description) {
-        let has_facts = |one: &Description| !matches!(one.finding.symptom, Symptom::Older(_));
+        let has_facts = |one: &Description| !one.finding.symptom.is_older();
         let badness = |one: &Description| (one.is_fault || one.is_error(), one.finding.magnitude, has_facts(one));
         // A setting explains only a moment of the symptom, such as the wait for a replacement.
         let setting = description.finding.details.setting.clone().or(self.worst.finding.details.setting.take());
@@ -167,7 +168,7 @@ impl Episode {
 
     /// Returns true if nothing more is known than that a group stopped working.
     pub fn is_only_interrupted(&self) -> bool {
-        self.stages.iter().all(|stage| stage.check() == CheckId::Interrupted)
+        self.stages.iter().all(|stage| stage.check().info().is_placeholder)
     }
 
     fn current(&self) -> impl Iterator<Item = &Stage> {
@@ -185,19 +186,18 @@ impl Episode {
         self.current().map(Stage::check)
     }
 
-    /// The entry at which the problem began to have this check's symptom.
-    pub fn start_of_stage(&self, check: CheckId) -> Option<Index> {
+    /// Lets the check of each stage note when its symptom began. A stage that began after the recovery does not count.
+    pub fn note_stages(&self, open: &mut OpenProblems) {
         let recovered = self.outage.as_ref().and_then(|outage| outage.recovered);
-        self.stages
-            .iter()
-            .find(|stage| stage.check() == check && !stage.is_after(recovered))
-            .map(|stage| stage.latest.finding.since.index)
+        for stage in self.stages.iter().filter(|stage| !stage.is_after(recovered)) {
+            stage.check().note_stage_of_outage(open, stage.latest.finding.since.index);
+        }
     }
 
     /// Takes all the symptoms that the problem has `now`. The other stages end.
     pub fn update(&mut self, found: Vec<Description>, now: Mark) {
-        if found.iter().any(|one| one.check() != CheckId::Interrupted) {
-            self.stages.retain(|stage| stage.check() != CheckId::Interrupted);
+        if found.iter().any(|one| !one.check().info().is_placeholder) {
+            self.stages.retain(|stage| !stage.check().info().is_placeholder);
         }
         for stage in &mut self.stages {
             if found.iter().all(|one| one.check() != stage.check()) {
@@ -260,17 +260,21 @@ impl Episode {
         self.errors.sort_by_key(|known| known.since.index);
     }
 
-    /// Counts the failure that ends a crash loop. The check no longer finds the loop then, because no retry follows.
-    pub fn count_last_failure(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
+    /// Lets the checks that no longer find their symptoms in the target complete their facts.
+    pub fn note_ended_symptoms(
+        &mut self,
+        target: &CheckTarget,
+        is_found: impl Fn(CheckId) -> bool,
+        cluster: &ClusterView<'_>,
+    ) {
         let CheckTarget::Job(job) = target else { return };
         if self.example.as_ref() != Some(target) {
             return;
         }
-        for Stage { worst, .. } in self.stages.iter_mut().filter(|stage| stage.until.is_none()) {
-            let Symptom::CrashLoop(crash_loop) = &mut worst.finding.symptom else { continue };
-            for task in cluster.state.allocs_of(job).flat_map(|alloc| &cluster.health.alloc(&alloc.id).tasks) {
-                crash_loop.recount(task, worst.finding.since);
-            }
+        for Stage { worst, .. } in
+            self.stages.iter_mut().filter(|stage| stage.until.is_none() && !is_found(stage.check()))
+        {
+            worst.finding.symptom.note_end(job, worst.finding.since, cluster);
         }
     }
 
@@ -363,7 +367,7 @@ impl Episode {
         problem.until = Some(until);
         problem.outage = self.was_down && !self.outage.as_ref().is_some_and(OutageReading::rules_out_downtime);
         problem.severity = severity::of_problem(problem.severity, self.history(lead.check(), true));
-        problem.links.is_in_past_tense = !matches!(lead.worst.finding.symptom, Symptom::Older(_));
+        problem.links.is_in_past_tense = !lead.worst.finding.symptom.is_older();
         problem.links.closed = Some(now.index).filter(|closed| *closed != until.index);
         if let Some(lowest) = &mut problem.links.lowest {
             lowest.end(until);

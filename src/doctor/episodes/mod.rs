@@ -28,11 +28,11 @@ use crate::cluster::health::runs::RunOutcome;
 use crate::cluster::health::thresholds::COLLECTED_JOB_MEMORY;
 use crate::cluster::health::timeline::Outage;
 use crate::doctor::causes::explanation::CauseExplanation;
-use crate::doctor::checks::{CheckId, CheckRole};
+use crate::doctor::checks::{CheckFamily, CheckId, CheckRole, Silence};
 use crate::doctor::cluster::job::{CheckedJob, OpenProblems};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::tracker::Tracker;
-use crate::doctor::cluster::tracker::voters::WITHOUT_RESERVE;
+
 use crate::doctor::cluster::view::{ChangeSource, ClusterView};
 use crate::doctor::endings::ending_of;
 use crate::doctor::problems::identity::ProblemTopic;
@@ -95,6 +95,10 @@ impl EpisodeKey {
     fn has_role(&self, role: CheckRole) -> bool {
         matches!(self.topic, ProblemTopic::Check(check) if check.info().role == role)
     }
+
+    fn outlasts_collection(&self, cluster: &ClusterView<'_>) -> bool {
+        matches!(self.topic, ProblemTopic::Check(check) if check.outlasts_collection(cluster))
+    }
 }
 
 /// The last outage of the target, if the target is a service or a system job.
@@ -118,25 +122,36 @@ impl Episodes {
 
     fn open_problems(&self, target: &CheckTarget, keys: &[EpisodeKey], cluster: &ClusterView<'_>) -> OpenProblems {
         let outage = keys.iter().find(|key| key.topic == ProblemTopic::Outage);
-        let stall = keys.iter().find(|key| key.topic == ProblemTopic::Check(CheckId::DeploymentStalled));
+
         let last_outage = match (outage, target) {
             (Some(key), _) => self.open.get(key),
             (None, CheckTarget::Job(job)) => self.recent.get(job).map(|ended| &ended.episode),
             _ => None,
         };
-        OpenProblems {
+        let mut open = OpenProblems {
             has_deployment_problem: keys.iter().any(|key| key.has_role(CheckRole::Deployment)),
             has_earlier_symptom: keys.iter().any(|key| key.has_role(CheckRole::MayExplainShortfall)),
-            rollback_in_outage: last_outage.and_then(|episode| episode.start_of_stage(CheckId::DeploymentReverted)),
+
             has_outage: outage.is_some() && !last_outage.is_some_and(Episode::is_only_interrupted),
-            has_failing_runs: keys.iter().any(|key| key.topic == ProblemTopic::Check(CheckId::RunsFailing)),
+
             is_deployment_held: keys
                 .iter()
                 .any(|key| key.has_role(CheckRole::Deployment) && self.is_held(key, target, cluster)),
-            is_looking_back: false,
+
             is_explained: outage.is_some_and(|key| self.is_held(key, target, cluster)),
-            stalled_since: stall.and_then(|key| self.open.get(key)).map(|episode| episode.since),
+            ..OpenProblems::default()
+        };
+        for key in keys {
+            if let ProblemTopic::Check(check) = key.topic
+                && let Some(episode) = self.open.get(key)
+            {
+                check.note_open_problem(&mut open, episode.since);
+            }
         }
+        if let Some(episode) = last_outage {
+            episode.note_stages(&mut open);
+        }
+        open
     }
 
     pub fn examine(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
@@ -181,11 +196,10 @@ impl Episodes {
         if gap != CheckGap::None {
             self.gaps.insert(target.clone(), gap);
         }
-        if found.values().flatten().all(|one| one.check() != CheckId::CrashLoop) {
-            for key in &before {
-                if let Some(episode) = self.open.get_mut(key) {
-                    episode.count_last_failure(target, cluster);
-                }
+        let is_found = |check| found.values().flatten().any(|description| description.check() == check);
+        for key in &before {
+            if let Some(episode) = self.open.get_mut(key) {
+                episode.note_ended_symptoms(target, is_found, cluster);
             }
         }
         let mut now: Vec<_> = found.keys().cloned().collect();
@@ -383,8 +397,7 @@ impl Episodes {
         };
         match target {
             CheckTarget::Node(id) => {
-                cluster.state.node(id).is_none()
-                    && (episode.is_serious() || key.topic == ProblemTopic::Check(CheckId::NodeDown))
+                cluster.state.node(id).is_none() && (episode.is_serious() || key.outlasts_collection(cluster))
             }
             CheckTarget::Job(job) if key.has_counts() => {
                 let row = cluster.state.job(job).filter(|job| !job.stop && job.parent_id.is_empty());
@@ -401,10 +414,7 @@ impl Episodes {
                             || job.traces().failure().is_some())
                 })
             }
-            CheckTarget::Servers => {
-                key.topic == ProblemTopic::Check(CheckId::VoterLost)
-                    && cluster.tracker.voters.count() <= WITHOUT_RESERVE
-            }
+            CheckTarget::Servers => key.outlasts_collection(cluster),
             _ => false,
         }
     }
@@ -413,8 +423,14 @@ impl Episodes {
     pub fn dead_namesake(&self, target: &CheckTarget, cluster: &ClusterView<'_>) -> Option<CheckTarget> {
         let CheckTarget::Node(id) = target else { return None };
         let object = RowKey::new("", &*cluster.health.nodes.get(id)?.name);
-        let episode = self.open.get(&EpisodeKey { topic: ProblemTopic::Check(CheckId::NodeDown), object })?;
+        let episode = self.episode_of_family(CheckFamily::Heartbeats(Silence::Lasting), &object)?;
         episode.example.clone().filter(|dead| dead != target)
+    }
+
+    /// Returns an open episode of the object whose check belongs to this family.
+    fn episode_of_family(&self, family: CheckFamily, object: &RowKey) -> Option<&Episode> {
+        CheckId::of_family(family)
+            .find_map(|check| self.open.get(&EpisodeKey { topic: ProblemTopic::Check(check), object: object.clone() }))
     }
 
     /// A dead node that was collected stays a problem only while a job suffers from it.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::revisions::Revisions;
 use super::{EpisodeKey, Episodes};
 use crate::cluster::model::statuses::{HasJobType, HasStatus, JobStatus};
-use crate::doctor::checks::CheckId;
+use crate::doctor::checks::CheckFamily;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::placement::UsageChange;
 use crate::doctor::cluster::targets::CheckTarget;
@@ -35,9 +35,7 @@ impl Episodes {
                 && job.status() == JobStatus::Dead
                 && entry.state.allocs_of(&job.key).next().is_some()
         });
-        let episodes = ended.filter_map(|job| {
-            self.open.get(&EpisodeKey { topic: ProblemTopic::Check(CheckId::Unplaceable), object: job.parent()? })
-        });
+        let episodes = ended.filter_map(|job| self.episode_of_family(CheckFamily::FailedPlacement, &job.parent()?));
         episodes.flat_map(|episode| episode.targets.iter().cloned()).collect()
     }
 

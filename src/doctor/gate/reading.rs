@@ -19,9 +19,9 @@ use crate::cluster::model::statuses::{
     ClientStatus, DeploymentStatus, EvalStatus, HasAllocStatus, HasJobType, HasStatus,
 };
 use crate::cluster::words::{Tense, health_check};
-use crate::doctor::checks::CheckId;
 use crate::doctor::checks::awaiting_promotion::awaits_promotion;
 use crate::doctor::checks::support::unsound_check::UnsoundCheck;
+use crate::doctor::checks::{CheckId, GateRole};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::versions::JobVersion;
 use crate::doctor::problems::problem::Problem;
@@ -328,12 +328,13 @@ fn problem(problem: &Problem, status: &HealthStatus) -> Option<GateProblem> {
     let topic = match check {
         Some(check) if check.is_replacement() && !is_error => return None,
         _ if matches!(status, HealthStatus::Parent(_)) && status.may_repair(problem) => GateTopic::OlderRuns,
-        Some(CheckId::CrashLoop | CheckId::FrequentRestarts | CheckId::DeploymentFailed | CheckId::CheckFailing) => {
-            GateTopic::Allocations
-        }
-        Some(CheckId::Unplaceable | CheckId::TooFewRunning | CheckId::ReschedulesExhausted) => GateTopic::Shortfall,
-        Some(CheckId::RunsFailing) => GateTopic::FailedRuns,
-        _ => GateTopic::Other,
+        Some(check) => match check.gate() {
+            GateRole::JudgedByAllocations => GateTopic::Allocations,
+            GateRole::Shortfall => GateTopic::Shortfall,
+            GateRole::FailedRuns => GateTopic::FailedRuns,
+            GateRole::OnlyNewErrors | GateRole::NotAboutJobs => GateTopic::Other,
+        },
+        None => GateTopic::Other,
     };
     Some(GateProblem { topic, is_error, since: problem.since.index })
 }

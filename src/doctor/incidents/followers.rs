@@ -7,7 +7,7 @@ use super::members::{CauseKey, IncidentMember};
 use super::prominence;
 use crate::cluster::health::thresholds::{JOINT_EXIT, REPORT_DELAY};
 use crate::doctor::causes::cause::CauseLink;
-use crate::doctor::checks::{CheckId, CheckRank, CheckRole, Symptom};
+use crate::doctor::checks::{CheckId, CheckRank, CheckRole};
 use crate::doctor::types::terms::ProblemObject;
 use crate::types::JobKey;
 
@@ -43,11 +43,14 @@ impl<'m> LeaderSearch<'m> {
         for member in members {
             let problem = member.problem;
             search.of_object.entry((problem.object_kind, problem.object_name())).or_default().push(member);
-            if let (Some(CheckId::NodeDown), Some(cause), None) = (member.check, member.cause, member.operation) {
+            if member.is_down()
+                && member.operation.is_none()
+                && let Some(cause) = member.cause
+            {
                 search.dead_nodes.insert(cause, member);
             }
-            if let Some(Symptom::TasksEnded(exit)) = problem.stage_facts().next().map(|stage| &stage.symptom) {
-                for job in &exit.jobs {
+            if let Some(stage) = problem.stage_facts().next() {
+                for job in stage.symptom.jobs_in_joint_exit() {
                     search.joint_exits.entry(job.clone()).or_default().push(member);
                 }
             }
@@ -184,7 +187,7 @@ fn results_from(member: &IncidentMember<'_>, other: &IncidentMember<'_>) -> bool
         || fault.since.elapsed(problem.since).is_some_and(|delay| !delay.is_negative() && delay < REPORT_DELAY);
     match member.rank {
         // Each time that a node goes down has a cause of its own.
-        _ if member.is_node() => other.check == Some(CheckId::NodeFlapping),
+        _ if member.is_node() => other.is_flapping(),
         _ if member.explanation.is_some() => false,
         CheckRank::SideEffect => true,
         _ if member.error().is_some() && other.error().is_some() => has_same_error(member, other),

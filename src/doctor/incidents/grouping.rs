@@ -15,7 +15,7 @@ use super::members::IncidentMember;
 use super::{count_objects, followers, nodes, operations};
 use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::operations::OperationKind::{self, Drains, NodeReplacement, NodeUpgrade};
-use crate::doctor::checks::{CheckId, Symptom};
+use crate::doctor::checks::Symptom;
 
 type Rule = for<'m> fn(Vec<Group<'m>>) -> Vec<Group<'m>>;
 
@@ -177,7 +177,7 @@ fn by_onset(groups: Vec<Group<'_>>) -> Vec<Group<'_>> {
         // Nodes share nothing by being in the default pool, so only many of them go silent together beyond chance.
         let are_few = series.len() < MANY_SILENT_NODES;
         let key = |group: &Group<'_>| match group.lead.place() {
-            _ if are_few && group.lead.check == Some(CheckId::NodeDown) => {
+            _ if are_few && group.lead.is_down() => {
                 pool_of(group).filter(|pool| !["", "default"].contains(&&**pool)).map(Some)
             }
             Some(place) if !group.lead.is_node() || place.pool.is_some() => pool_of(group).map(Some),
@@ -190,7 +190,7 @@ fn by_onset(groups: Vec<Group<'_>>) -> Vec<Group<'_>> {
 /// Jobs that were just deployed can each have their own fault, so they do not count. Two flapping nodes are enough.
 fn merged_by_onset(series: Vec<Group<'_>>) -> Vec<Group<'_>> {
     let surprising: Vec<_> = series.iter().map(|group| group.lead).filter(|lead| !lead.has_submission()).collect();
-    let flapping = surprising.iter().filter(|lead| lead.check == Some(CheckId::NodeFlapping)).count();
+    let flapping = surprising.iter().filter(|lead| lead.is_flapping()).count();
     if count_objects(&surprising) >= FEWEST_AT_ONSET || flapping > 1 {
         merged(series, Commonality::Onset)
     } else {

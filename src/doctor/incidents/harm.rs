@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::members::IncidentMember;
 use super::{count_objects, object_of};
 use crate::cluster::words::{Tense, counted, joined};
-use crate::doctor::checks::Symptom;
+
 use crate::doctor::problems::harm::JobHarm;
 use crate::doctor::types::excerpt::{common_words, excerpt};
 use crate::doctor::types::terms::ProblemObject;
@@ -137,8 +137,7 @@ pub(super) fn state(members: &[&IncidentMember<'_>], tense: Tense) -> String {
 }
 
 fn is_unconfirmed_stop(member: &IncidentMember<'_>) -> bool {
-    let mut stages = member.problem.links.facts.iter().flat_map(|facts| &facts.stages);
-    stages.any(|stage| matches!(&stage.symptom, Symptom::StoppedInBulk(stop) if stop.is_unconfirmed))
+    member.problem.stage_facts().any(|stage| stage.symptom.is_unconfirmed_stop())
 }
 
 /// Returns ` (unhealthy allocations)`, if these are all failed deployments for which Nomad gives the same reason.

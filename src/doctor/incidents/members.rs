@@ -9,7 +9,7 @@ use super::operations::KnownOperations;
 use crate::cluster::acts::operations::Operation;
 use crate::cluster::health::thresholds::REPORT_DELAY;
 use crate::doctor::causes::cause::ProblemCause;
-use crate::doctor::checks::{CheckFamily, CheckId, CheckRank};
+use crate::doctor::checks::{CheckFamily, CheckId, CheckRank, Silence};
 use crate::doctor::cluster::acts::{ActChange, CauseIdentity, ChangedObject};
 use crate::doctor::problems::facts::StageFacts;
 use crate::doctor::problems::problem::Problem;
@@ -172,7 +172,20 @@ impl<'p> IncidentMember<'p> {
 
     /// Whether the problem is that a node sends no heartbeats, once or again and again.
     pub fn is_silence(&self) -> bool {
-        self.check.is_some_and(|check| check.info().family == CheckFamily::Heartbeats)
+        self.is_down() || self.is_flapping()
+    }
+
+    /// Returns true if the problem is that a node is down.
+    pub fn is_down(&self) -> bool {
+        self.is_of(CheckFamily::Heartbeats(Silence::Lasting))
+    }
+
+    pub fn is_flapping(&self) -> bool {
+        self.is_of(CheckFamily::Heartbeats(Silence::Repeated))
+    }
+
+    pub fn is_of(&self, family: CheckFamily) -> bool {
+        self.check.is_some_and(|check| check.info().family == family)
     }
 
     pub fn error(&self) -> Option<&'p SharedError> {

@@ -7,7 +7,7 @@ use super::count_objects;
 use super::members::IncidentMember;
 use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::health::thresholds::JOINT_ONSET;
-use crate::doctor::checks::CheckId;
+
 use crate::doctor::types::places::Place;
 
 /// Failures on this many nodes can show a trait although most nodes with it run none of the jobs.
@@ -105,7 +105,7 @@ fn is_trait_at_fault(members: &[&IncidentMember<'_>], spread: TraitSpread) -> bo
     }
     if members.iter().all(|member| member.is_node()) {
         // Nodes of some classes vanish one by one in the normal course of things, but they do not flap.
-        let flapping = members.iter().filter(|member| member.check == Some(CheckId::NodeFlapping)).count();
+        let flapping = members.iter().filter(|member| member.is_flapping()).count();
         return spread.is_nearly_all() || (flapping > 1 && spread.is_beyond_chance());
     }
     let has_contrast = match count_working_elsewhere(members) {

@@ -27,7 +27,7 @@ impl Problem {
     /// those checks have the same ID here.
     pub(crate) fn error_id(&self) -> String {
         let fault = match CheckId::named(&self.check).map(CheckId::info) {
-            Some(check) if check.family == CheckFamily::Heartbeats => "heartbeats",
+            Some(check) if matches!(check.family, CheckFamily::Heartbeats(_)) => "heartbeats",
             Some(check) if check.is_about_work() => "allocations",
             _ => &self.check,
         };

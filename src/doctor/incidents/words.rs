@@ -18,7 +18,7 @@ use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::SUDDEN_LOSS;
 use crate::cluster::words::{Tense, counted, first_of, time_bound};
 use crate::doctor::causes::cause::ProblemCause;
-use crate::doctor::checks::CheckId;
+use crate::doctor::checks::CheckFamily;
 use crate::doctor::cluster::acts::CauseIdentity;
 use crate::doctor::cluster::acts::ChangedObject;
 use crate::doctor::problems::headline::fits_headline;
@@ -238,7 +238,7 @@ impl<'a> Story<'a> {
         }
         if cause.is_missed_heartbeat() {
             // The headline for nothing but lost allocations says this itself.
-            if self.current.iter().any(|member| member.is_job() && member.check != Some(CheckId::AllocsLost)) {
+            if self.current.iter().any(|member| member.is_job() && !member.is_of(CheckFamily::LostAllocations)) {
                 clauses.push("the lost allocations of system jobs are not counted".to_owned());
             }
             clauses.push(
@@ -308,8 +308,8 @@ impl<'a> Story<'a> {
 
     /// ` (5 are down now)`, for nodes that are flapping.
     fn down_now(&self, nodes: &[&IncidentMember<'_>]) -> Option<String> {
-        let down = self.current.iter().filter(|one| one.problem.open && one.check == Some(CheckId::NodeDown)).count();
-        let is_flapping = nodes.iter().any(|node| node.check == Some(CheckId::NodeFlapping));
+        let down = self.current.iter().filter(|one| one.problem.open && one.is_down()).count();
+        let is_flapping = nodes.iter().any(|node| node.is_flapping());
         (down > 0 && is_flapping).then(|| format!(" ({down} {} down now)", harm::are(down, Tense::Present)))
     }
 
@@ -420,7 +420,7 @@ fn was_changed(job: &IncidentMember<'_>) -> bool {
 fn several(members: &[&IncidentMember<'_>], tense: Tense) -> String {
     let count = count_objects(members);
     let objects = counted_objects(members);
-    let flapping: Vec<_> = members.iter().copied().filter(|one| one.check == Some(CheckId::NodeFlapping)).collect();
+    let flapping: Vec<_> = members.iter().copied().filter(|one| one.is_flapping()).collect();
     match count_objects(&flapping) {
         flapping if (1..count).contains(&flapping) && members.iter().all(|member| member.is_silence()) => {
             format!("{objects} went down, {flapping} of them again and again")
@@ -431,11 +431,10 @@ fn several(members: &[&IncidentMember<'_>], tense: Tense) -> String {
 
 /// ` (9 are still down)`, or ` (20 still fail, and 10 no longer do)`. `all` counts the objects that were ever affected.
 fn still_affected(remaining: &[&IncidentMember<'_>], all: usize) -> String {
-    let all_have = |check| remaining.iter().all(|member| member.check == Some(check));
     let state = match remaining.len() {
         0 => return " (none is still affected)".to_owned(),
-        _ if all_have(CheckId::NodeDown) => "down",
-        _ if all_have(CheckId::NodeFlapping) => "flapping",
+        _ if remaining.iter().all(|member| member.is_down()) => "down",
+        _ if remaining.iter().all(|member| member.is_flapping()) => "flapping",
         count @ 2.. if remaining.iter().all(|member| harm::fails(member)) => {
             let past = all.saturating_sub(count);
             return format!(" ({count} still fail, and {past} no longer {})", if past == 1 { "does" } else { "do" });
@@ -447,7 +446,7 @@ fn still_affected(remaining: &[&IncidentMember<'_>], all: usize) -> String {
 
 /// Says how quickly nodes went down, if that is what happened to them all.
 fn sudden_loss(members: &[&IncidentMember<'_>]) -> String {
-    if members.iter().all(|member| member.check == Some(CheckId::NodeDown)) {
+    if members.iter().all(|member| member.is_down()) {
         within(members.iter().map(|member| member.problem.since))
     } else {
         String::new()

@@ -6,7 +6,7 @@ use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::FIRST_ATTEMPT;
 use crate::cluster::health::timeline::{OutageMeasure, WorkingCount};
 use crate::cluster::words::time_span;
-use crate::doctor::checks::CheckId;
+use crate::doctor::checks::{CheckFamily, CheckId};
 use crate::doctor::types::wording::Wording;
 
 /// A start that fails at once becomes a problem some seconds after the job began to lack the allocation.
@@ -80,7 +80,7 @@ impl Problem {
     /// Returns true if the timeline may have counted an allocation that did no work, so that its times are lower bounds.
     /// It counts a task between two crashes, and the tasks of a dead node until Nomad calls that node down.
     fn may_overcount(&self) -> bool {
-        self.stage_facts().any(|stage| matches!(stage.symptom.check(), CheckId::CrashLoop | CheckId::AllocsLost))
+        self.stage_facts().any(|stage| stage.symptom.check().info().hides_downtime)
     }
 
     fn measured_time(&self, nanos: i64) -> String {
@@ -94,7 +94,7 @@ impl Problem {
             return false;
         };
         self.open
-            && self.check == CheckId::CrashLoop.name()
+            && CheckId::named(&self.check).is_some_and(|check| check.info().family == CheckFamily::CrashLoop)
             && measure.capacity.working < working_count.running
             && measure.start_of_count(working_count.capacity()).is_some_and(|start| now.is_within(FIRST_ATTEMPT, start))
     }

@@ -7,7 +7,7 @@ use super::identity::short_hash;
 use super::problem::Problem;
 use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::job_name;
-use crate::doctor::checks::Symptom;
+
 use crate::doctor::cluster::errors::{ClientError, ExternalSystem, FailedStep, FailureReason};
 use crate::doctor::types::terms::{ProblemObject, ProblemSeverity};
 use crate::types::JobKey;
@@ -71,13 +71,8 @@ impl Dependency {
 impl Problem {
     /// Returns the jobs behind a problem of a plugin or a service. The answer about each of them includes the problem.
     pub(crate) fn providing_jobs(&self) -> &[JobKey] {
-        match self.stage_facts().next().map(|stage| &stage.symptom) {
-            Some(Symptom::PluginUnhealthy(plugin)) => &plugin.jobs,
-            // Every purge leaves a registration behind for a moment, which says nothing about the job once it is gone.
-            Some(Symptom::StaleService(_)) if !self.open && self.severity != ProblemSeverity::Error => &[],
-            Some(Symptom::StaleService(service)) => service.job.as_slice(),
-            _ => &[],
-        }
+        let is_ended_warning = !self.open && self.severity != ProblemSeverity::Error;
+        self.stage_facts().next().map_or(&[], |stage| stage.symptom.providing_jobs(is_ended_warning))
     }
 
     /// Returns true for a problem of a job, or of something that a job provides.

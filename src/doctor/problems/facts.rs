@@ -226,8 +226,7 @@ impl Problem {
 
     /// Returns true if the problem is only that a new version, which still has time, does not pass a health check.
     pub(crate) fn is_early_check_failure(&self) -> bool {
-        self.stage_facts()
-            .any(|stage| matches!(&stage.symptom, Symptom::CheckWarning(warning) if warning.new_version.is_some()))
+        self.stage_facts().any(|stage| stage.symptom.is_early_check_failure())
     }
 
     /// Returns the stages without the vague ones, such as the first failure of a crash loop, unless those lead.
@@ -241,7 +240,7 @@ impl Problem {
     pub(crate) fn is_covered_by(&self, other: &Problem) -> bool {
         let end = |problem: &Problem| problem.until.map_or(Index(u64::MAX), |until| until.index);
         let is_alike =
-            (self.check == other.check && other.since.index < self.since.index) || self.counts_restarts_of(other);
+            (self.check == other.check && other.since.index < self.since.index) || self.is_restated_by(other);
         is_alike
             && self.object_key() == other.object_key()
             && other.since.index <= self.since.index
@@ -265,8 +264,10 @@ impl Problem {
         self.is_outage() && self.until.is_some_and(|end| !end.or_earlier) && self.ending.is_none()
     }
 
-    fn counts_restarts_of(&self, other: &Problem) -> bool {
-        self.check == CheckId::FrequentRestarts.name() && other.check == CheckId::CrashLoop.name()
+    fn is_restated_by(&self, other: &Problem) -> bool {
+        CheckId::named(&self.check)
+            .and_then(|check| check.info().covered_by)
+            .is_some_and(|check| other.check == check.name())
     }
 
     /// Returns the facts of the problem. Those of an older release's problem are made from its sentence.
@@ -318,7 +319,7 @@ impl Problem {
             self.room = facts.described_stages().find_map(|stage| stage.explanation.room.clone()).map(Box::new);
             self.placement.clear();
             for stage in facts.described_stages() {
-                if let Symptom::Unplaceable(symptom) = &stage.symptom {
+                if let Some(symptom) = stage.symptom.as_unplaceable() {
                     self.placement.extend(symptom.obstacles.placements(!symptom.runs_nowhere));
                 }
             }

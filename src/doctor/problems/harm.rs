@@ -2,7 +2,6 @@
 
 use super::problem::Problem;
 use crate::cluster::health::timeline::{ServiceState, WorkingCount};
-use crate::doctor::checks::Symptom;
 
 /// The harm is that of now for an open problem, and that of its worst moment for one that has ended. The worst is first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,6 +40,7 @@ impl Problem {
     /// Returns true for a job that has no allocation and cannot be placed.
     fn fits_no_node(&self) -> bool {
         let mut stages = self.stage_facts().filter(|stage| !self.open || stage.until.is_none());
-        stages.any(|stage| matches!(&stage.symptom, Symptom::Unplaceable(own) if own.runs_nowhere || own.has_no_allocs))
+        stages
+            .any(|stage| stage.symptom.as_unplaceable().is_some_and(|facts| facts.runs_nowhere || facts.has_no_allocs))
     }
 }

@@ -9,7 +9,7 @@ use super::harm::JobHarm;
 use super::problem::Problem;
 use crate::cluster::health::timeline::{ServiceState, WorkingCount};
 use crate::cluster::words::Tense;
-use crate::doctor::checks::Symptom;
+
 use crate::doctor::checks::support::failures::FailureScope;
 use crate::doctor::types::excerpt::excerpt;
 use crate::doctor::types::wording::{Audience, Wording};
@@ -133,7 +133,7 @@ impl Problem {
         }
         let (state, reason) = if is_recovering {
             (ProblemFacts::RECOVERING.to_owned(), Some(sentence))
-        } else if matches!(lead.symptom, Symptom::Older(_)) {
+        } else if lead.symptom.is_older() {
             (self.state_of_check(), Some(self.with_excerpt(&sentence)))
         } else {
             let details = facts.details(audience);
@@ -155,12 +155,8 @@ impl Problem {
 
     fn state_of_job(&self, facts: &ProblemFacts, working_count: &WorkingCount) -> String {
         let tense = self.tense();
-        let absence = facts.described_stages().next().and_then(|lead| match &lead.symptom {
-            Symptom::TooFewRunning(symptom) if symptom.is_missing_from_nodes() => {
-                Some(lead.symptom.phrase(Wording { tense, audience: Audience::Program }).state)
-            }
-            _ => None,
-        });
+        let missing = facts.described_stages().next().filter(|lead| lead.symptom.is_missing_from_nodes());
+        let absence = missing.map(|lead| lead.symptom.phrase(Wording { tense, audience: Audience::Program }).state);
         let may_be = tense.pick("may be", "may have been");
         match self.harm() {
             JobHarm::Down => format!("{} down", tense.is()),

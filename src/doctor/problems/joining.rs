@@ -8,65 +8,33 @@ use std::sync::Arc;
 use super::problem::Problem;
 use crate::cluster::health::Mark;
 use crate::cluster::health::parent_runs::RunCountCertainty;
-use crate::cluster::health::run_tally::SUCCESSES_TO_RECOVER;
-use crate::doctor::checks::{CheckId, CheckRole, Symptom};
+
+use crate::doctor::checks::{CheckId, CheckRole, Ending, EndingSign, FailedRunCount, UnseenSymptom};
 use crate::doctor::severity::{self, ProblemHistory};
 use crate::doctor::types::terms::ProblemSeverity;
 use crate::types::Index;
 
-/// Evidence that a problem has ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum EndingSign {
-    /// Every state shows the problem, so one that lacks it is enough.
-    AnyState,
-    /// Entries are missing in which the problem can have ended without a trace.
-    Gap,
-    /// After a gap, the job is neither degraded nor has it ended without success.
-    NoProblemAfterGap,
-    /// Somebody has restored a backup.
-    Restore,
-    /// The job asks for allocations again.
-    JobStarted,
-    /// Somebody has stopped the job, purged it or scaled it to 0, or the job is gone after a gap.
-    JobStopped,
-    /// All allocations of the job work, or a batch job runs again.
-    JobWorks,
-    /// The job has another version.
-    NewVersion,
-    /// A batch job has another version, and so starts afresh.
-    NewBatchVersion,
-    /// The job works in a version that somebody has submitted since its last rollback.
-    VersionAccepted,
-    /// This many later runs of a periodic or parameterized job have succeeded.
-    RunsSucceeded(u32),
-    /// The servers have enough voters again.
-    VotersRestored,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-struct FailedRunCount {
-    count: usize,
-    certainty: RunCountCertainty,
-}
-
 impl Problem {
     /// Returns what shows the end of an open problem in the account of a replay that never saw it. Time can end it too.
     pub(crate) fn ending_signs(&self) -> Vec<EndingSign> {
-        use CheckId::*;
-        use EndingSign::*;
+        use EndingSign::{
+            AnyState, Gap, JobStarted, JobStopped, JobWorks, NewBatchVersion, NoProblemAfterGap, Restore,
+        };
+        let Some(check) = CheckId::named(&self.check) else { return vec![AnyState] };
+        if self.job_collected().is_some() {
+            return vec![JobStarted];
+        }
         // After a gap, the doctor goes on with a serious problem even if garbage collection has removed its symptom.
-        let lost_track = if self.is_serious() { Restore } else { Gap };
-        match CheckId::named(&self.check) {
-            Some(VoterLost) => vec![VotersRestored, Gap],
-            Some(StoppedInBulk) => vec![JobStarted],
-            Some(FrequentElections | NodeFlapping | NodeIdShared | TokenExpired) => Vec::new(),
-            Some(_) if self.job_collected().is_some() => vec![JobStarted],
-            Some(RunsFailing) => vec![RunsSucceeded(self.successes_to_recover()), JobStopped, Restore],
-            Some(_) if self.is_outage() => vec![JobWorks, NewBatchVersion, JobStopped, NoProblemAfterGap, lost_track],
-            Some(DeploymentFailed) => vec![NewVersion, JobStopped, lost_track],
-            Some(FrequentRestarts) => vec![NewVersion, JobStopped, Gap],
-            Some(FrequentRollbacks) => vec![VersionAccepted, JobStopped, Gap],
-            _ => vec![AnyState],
+        let forgotten = if self.is_serious() { Restore } else { Gap };
+        if self.is_outage() {
+            return vec![JobWorks, NewBatchVersion, JobStopped, NoProblemAfterGap, forgotten];
+        }
+        match check.continuity().ending {
+            Ending::WithSymptom => vec![AnyState],
+            Ending::WithTime => Vec::new(),
+            Ending::WithSigns(signs) => {
+                signs(UnseenSymptom { symptom: self.stage_facts().next().map(|stage| &stage.symptom), forgotten })
+            }
         }
     }
 
@@ -93,15 +61,9 @@ impl Problem {
         }
     }
 
-    fn successes_to_recover(&self) -> u32 {
-        let fails_mostly =
-            self.stage_facts().any(|stage| matches!(&stage.symptom, Symptom::RunsFailing(runs) if runs.has_successes));
-        if fails_mostly { SUCCESSES_TO_RECOVER } else { 1 }
-    }
-
     /// Returns true if the problem is a loss of voters that this change in their number ends.
     pub(crate) fn ends_with_voters(&self, change: isize) -> bool {
-        self.stage_facts().any(|stage| matches!(&stage.symptom, Symptom::VoterLost(lost) if lost.ends_with(change)))
+        self.stage_facts().any(|stage| stage.symptom.ends_with_voters(change))
     }
 
     /// Returns false if the problem was only remembered after this entry, or its job was only recovering.
@@ -158,18 +120,15 @@ impl Problem {
 
     /// Returns `None` unless the problem is that runs fail.
     fn failed_runs(&self) -> Option<FailedRunCount> {
-        let Symptom::RunsFailing(runs) = &self.stage_facts().next()?.symptom else { return None };
-        Some(FailedRunCount { count: runs.count, certainty: runs.certainty })
+        self.stage_facts().next()?.symptom.failed_runs()
     }
 
     fn set_failed_runs(&mut self, failed: FailedRunCount) {
         if Some(failed) != self.failed_runs()
             && let Some(facts) = &mut self.links.facts
             && let Some(stage) = Arc::make_mut(facts).stages.first_mut()
-            && let Symptom::RunsFailing(runs) = &mut stage.symptom
         {
-            runs.count = failed.count;
-            runs.certainty = failed.certainty;
+            stage.symptom.set_failed_runs(failed);
             self.word();
         }
     }

@@ -7,7 +7,7 @@ use crate::cluster::placement::nearest::{EqualNodes, equal_nodes};
 use crate::cluster::placement::need::Need;
 use crate::cluster::placement::reason::{NeedReason, ReasonScope};
 use crate::cluster::words::first_of;
-use crate::doctor::checks::Symptom;
+
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::view::ClusterView;
 use crate::types::JobKey;
@@ -88,9 +88,8 @@ impl Problem {
     pub(in crate::doctor) fn compare_nodes(&mut self, job: &JobKey, cluster: &ClusterView<'_>) {
         let mut tables = Vec::new();
         for stage in self.stage_facts().filter(|stage| stage.until.is_none()) {
-            let (Symptom::Unplaceable(symptom), Some(row)) = (&stage.symptom, cluster.state.untraced().job(job)) else {
-                continue;
-            };
+            let Some(symptom) = stage.symptom.as_unplaceable() else { continue };
+            let Some(row) = cluster.state.untraced().job(job) else { continue };
             let job = CheckedJob::new(cluster, row);
             for group in symptom.obstacles.group_names(&job) {
                 tables.extend(job.with_next_alloc(symptom.obstacles.version(&job), group, |next| {

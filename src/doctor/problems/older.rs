@@ -20,16 +20,6 @@ static MOMENTARY: LazyLock<Option<Regex>> = LazyLock::new(|| {
     Regex::new(&format!("; ({clause}).*$")).ok()
 });
 
-static RUN_COUNT: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"^failed in its last (\d+) runs").ok());
-
-impl OlderSymptom {
-    /// How many runs in a row the words of `runs_failing` speak of.
-    pub fn failed_runs(&self) -> usize {
-        let count = RUN_COUNT.as_ref().and_then(|pattern| pattern.captures(&self.words)?.get(1)?.as_str().parse().ok());
-        count.unwrap_or(1)
-    }
-}
-
 impl ProblemFacts {
     /// Returns the facts of a problem that has only its sentence, or `None` for a check that the doctor does not run.
     pub(crate) fn of_sentence(problem: &Problem) -> Option<Self> {

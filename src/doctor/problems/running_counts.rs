@@ -5,7 +5,6 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::problem::Problem;
-use crate::doctor::checks::{EvalFlood, SchedulerPaused, Symptom};
 
 /// Each count is `None` if the problem has no such fact. Ledgers store this type.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,11 +21,7 @@ pub(crate) struct RunningCounts {
 impl RunningCounts {
     pub(crate) fn of(problem: &Problem) -> Self {
         let others = problem.links.facts.as_ref().and_then(|facts| facts.others.as_ref());
-        let backlog = problem.stage_facts().find_map(|stage| match stage.symptom {
-            Symptom::EvalFlood(EvalFlood::Backlog(pending))
-            | Symptom::SchedulerPaused(SchedulerPaused { pending_evals: pending, .. }) => Some(pending),
-            _ => None,
-        });
+        let backlog = problem.stage_facts().find_map(|stage| stage.symptom.backlog());
         RunningCounts { others: others.map(|others| others.count), backlog }
     }
 
@@ -36,14 +31,9 @@ impl RunningCounts {
         if let Some((others, count)) = facts.others.as_mut().zip(self.others) {
             others.count = count;
         }
-        for stage in &mut facts.stages {
-            if let (
-                Symptom::EvalFlood(EvalFlood::Backlog(pending))
-                | Symptom::SchedulerPaused(SchedulerPaused { pending_evals: pending, .. }),
-                Some(count),
-            ) = (&mut stage.symptom, self.backlog)
-            {
-                *pending = count;
+        if let Some(evals) = self.backlog {
+            for stage in &mut facts.stages {
+                stage.symptom.set_backlog(evals);
             }
         }
     }

@@ -8,7 +8,7 @@ use super::{HealthStatus, IdleReason};
 use crate::cluster::health::Mark;
 use crate::cluster::health::runs::RunOutcome;
 use crate::cluster::health::thresholds::{STEADY_RUN, UNRELATED_FAILURES};
-use crate::doctor::checks::{CheckId, CheckRole, HidingTime, Symptom};
+use crate::doctor::checks::{CheckId, CheckRole, EndInGap, HidingTime};
 use crate::doctor::problems::problem::Problem;
 use crate::types::Index;
 
@@ -61,7 +61,7 @@ impl StateGap {
     pub fn may_hide_last_start(self, problem: &Problem) -> bool {
         let is_soon_after =
             |until: Mark| until.index > self.snapshot.index && until.is_within(UNRELATED_FAILURES, self.snapshot);
-        problem.check == CheckId::CrashLoop.name()
+        end_in_gap(problem) == EndInGap::AtLastStart
             && problem.since.index <= self.last_known.index
             && problem.until.is_some_and(is_soon_after)
     }
@@ -69,9 +69,7 @@ impl StateGap {
     /// Gives both bounds to an end that the gap hides. `recovered` is the moment since which everything of the job had
     /// worked before the gap. Its outage ended then, unless a task failed again.
     pub fn bound_end(self, problem: &mut Problem, recovered: Option<Mark>) {
-        // A series ends with its last event, but stays open for some time after that.
-        let is_series =
-            matches!(CheckId::named(&problem.check), Some(CheckId::FrequentRestarts | CheckId::FrequentRollbacks));
+        let is_series = end_in_gap(problem) == EndInGap::AtLastEvent;
         let presumed = problem.until.filter(|until| until.index <= self.last_known.index);
         let earliest = presumed
             .or(is_series.then_some(problem.since))
@@ -116,7 +114,7 @@ impl EndEvidence {
     }
 
     fn disproves(&self, check: CheckId) -> bool {
-        let limit = match check.info().hiding_time {
+        let limit = match check.continuity().hiding_time {
             HidingTime::Never => return true,
             HidingTime::Unknown if check.info().role == CheckRole::Other => return false,
             HidingTime::UpTo(limit) => limit,
@@ -151,13 +149,17 @@ impl EndEvidence {
     }
 }
 
+fn end_in_gap(problem: &Problem) -> EndInGap {
+    CheckId::named(&problem.check).map_or(EndInGap::Within, |check| check.continuity().end_in_gap)
+}
+
 /// A ledger closes a problem at a gap with the description that it last had while it was open.
 fn end_stages(problem: &mut Problem) {
     let Some(facts) = problem.links.facts.as_mut().map(Arc::make_mut) else { return };
     for stage in &mut facts.stages {
         stage.until = stage.until.or(problem.until);
     }
-    problem.links.is_in_past_tense = facts.stages.iter().all(|stage| !matches!(stage.symptom, Symptom::Older(_)));
+    problem.links.is_in_past_tense = facts.stages.iter().all(|stage| !stage.symptom.is_older());
     *problem = problem.clone().worded();
 }
 

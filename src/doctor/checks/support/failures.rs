@@ -6,8 +6,10 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::health::Mark;
 use crate::cluster::health::counts::AllocPhase;
 use crate::cluster::health::tasks::TrackedTask;
+use crate::cluster::health::thresholds::UNRELATED_FAILURES;
 use crate::cluster::words::{Tense, counted};
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::answer::diagnosis::Diagnosis;
@@ -158,6 +160,16 @@ impl<'e> CheckedJob<'e> {
             )
             .in_allocs(tasks.iter().map(|failing| failing.alloc.row))
             .next_why(&first.alloc.row.id)
+    }
+
+    /// Returns true if failures that seem to begin at `since` can continue a series from before the replay's first state.
+    pub fn may_have_failed_before_replay(&self, since: Mark) -> bool {
+        let is_recent = |at: Mark| since.is_within(UNRELATED_FAILURES, at);
+        is_recent(self.cluster.health.replayed_from)
+            && self.allocs().any(|alloc| {
+                (self.replaces_collected_failure(alloc) && is_recent(alloc.tracked.placed))
+                    || alloc.failures().any(|failing| failing.run.first.or_earlier && is_recent(failing.run.latest))
+            })
     }
 
     fn effect_of(&self, first: FailingTask<'e>, tasks: &[FailingTask<'e>]) -> SymptomEffect {

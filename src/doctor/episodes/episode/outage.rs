@@ -7,7 +7,7 @@ use super::Episode;
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::{SHORTEST_OUTAGE, TIME_TO_START};
 use crate::cluster::health::timeline::{JobMeasure, OutageDepth, ServiceState, TimelinePosition, WorkingCount};
-use crate::doctor::checks::{CheckRole, Symptom};
+use crate::doctor::checks::CheckRole;
 use crate::doctor::cluster::view::ClusterView;
 use crate::types::{Index, JobKey};
 
@@ -132,9 +132,7 @@ impl Episode {
         self.was_down = measure.job.worst_state() == ServiceState::Down;
         if cluster.health.job(job).timeline.has_allocs_that_ran_on(self.since.index) {
             for description in self.stages.iter_mut().flat_map(|stage| [&mut stage.latest, &mut stage.worst]) {
-                if let Symptom::AllocsLost(lost) = &mut description.finding.symptom {
-                    lost.is_disconnected = true;
-                }
+                description.finding.symptom.note_allocs_ran_on();
             }
         }
     }

@@ -9,7 +9,7 @@ use crate::cluster::acts::operations::Operation;
 use crate::cluster::health::thresholds::{REPORT_DELAY, TIME_TO_PLACE};
 use crate::doctor::causes::cause::{CauseLink, ProblemCause};
 use crate::doctor::causes::explanation::CauseExplanation;
-use crate::doctor::checks::{CheckId, CheckRole};
+use crate::doctor::checks::{CheckFamily, CheckRole};
 use crate::doctor::cluster::acts::ActChange;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::episodes::description::Description;
@@ -102,7 +102,7 @@ impl Episode {
     pub fn reconsider(&mut self, operation: &Operation) -> bool {
         let shortage = self.stages.iter_mut().find(|stage| {
             stage.until.is_none()
-                && stage.check() == CheckId::Unplaceable
+                && stage.check().info().family == CheckFamily::FailedPlacement
                 && (stage.known_operation.next()..=stage.since.index).contains(&operation.id())
                 && stage.latest.explanation.cause().is_none_or(|cause| cause.operation.is_none())
         });

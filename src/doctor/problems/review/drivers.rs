@@ -14,7 +14,10 @@ use crate::doctor::problems::problem::Problem;
 /// A client checks its drivers only twice a minute, so its tasks can fail before it reports why.
 pub fn add_late_reports(problems: &mut [Problem]) {
     let mut reports = HashMap::<String, Vec<Candidate>>::default();
-    for problem in problems.iter().filter(|problem| problem.check == CheckId::DriverUnhealthy.name()) {
+    for problem in problems
+        .iter()
+        .filter(|problem| CheckId::named(&problem.check).is_some_and(|check| check.info().is_reported_late))
+    {
         if let (Some(node), Some(cause)) = (problem.evidence.nodes.first(), &problem.cause) {
             reports.entry(node.clone()).or_default().extend(Candidate::of_cause(cause, CauseEvidence::ReportedLate));
         }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use foldhash::HashSet;
 
-use crate::doctor::checks::{CheckId, Symptom};
+use crate::doctor::checks::CheckFamily;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::types::terms::ProblemObject;
 
@@ -12,14 +12,15 @@ use crate::doctor::types::terms::ProblemObject;
 pub fn withdraw_all_clears(problems: &mut [Problem]) {
     let jobs = problems.iter().filter(|problem| problem.open && problem.object_kind == ProblemObject::Job);
     let stages: Vec<_> = jobs.flat_map(Problem::stage_facts).collect();
-    let is_any_unplaced = stages.iter().any(|stage| stage.symptom.check() == CheckId::Unplaceable);
+    let is_any_unplaced =
+        stages.iter().any(|stage| stage.symptom.check().info().family == CheckFamily::FailedPlacement);
     let blamed: HashSet<_> = stages.iter().filter_map(|stage| Some(stage.cause()?.index)).collect();
     for node in problems.iter_mut().filter(|problem| problem.open && problem.object_kind == ProblemObject::Node) {
         if (is_any_unplaced || node.cause.as_ref().is_some_and(|loss| blamed.contains(&loss.index)))
             && let Some(facts) = node.links.facts.as_mut().map(Arc::make_mut)
-            && let Some(Symptom::NodeDown(symptom)) = facts.stages.first_mut().map(|stage| &mut stage.symptom)
+            && let Some(stage) = facts.stages.first_mut()
         {
-            symptom.is_harmless = false;
+            stage.symptom.withdraw_all_clear();
             node.word();
         }
     }
