@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::cluster::targets::CheckTarget;
 use super::episodes::CheckGap;
 use super::types::terms::ProblemObject;
-use super::{DescriptionSource, Doctor, DoctorReport};
+use super::{DescriptionSource, Doctor, DoctorReport, wrong_count};
 use crate::audit::draft::DraftReport;
 use crate::audit::verdict;
 use crate::cluster::acts::{Subject, job_name};
@@ -45,8 +45,9 @@ impl Doctor<'_> {
     ) -> DoctorReport {
         let state = replay.state();
         let complete = verdict::is_complete(&audit.doubts) && self.is_complete();
-        let problems = self.problems_after(Duration::ZERO, state, DescriptionSource::Checks);
-        let mut report = DoctorReport::new(problems, &audit.faults, self.now, complete, path);
+        let mut problems = self.problems_after(Duration::ZERO, state, DescriptionSource::Checks);
+        problems.extend(audit.faults.iter().map(wrong_count::problem));
+        let mut report = DoctorReport::of_records(problems, self.now, complete, path);
         report.taken_down =
             report.jobs_with_repeats().into_iter().filter(|job| self.is_taken_down(job, state)).collect();
         let scope = match question.subject {

@@ -102,6 +102,7 @@ pub(crate) use problems::output::{OutputSource, QuotedRun};
 pub use problems::problem::{Problem, ProblemShortfall, ProblemStage};
 #[doc(hidden)]
 pub use problems::reasoning::JudgedCandidate;
+pub(crate) use problems::record::ProblemRecord;
 pub use problems::repair::ProblemRepair;
 #[doc(hidden)]
 pub use problems::repair::RepairKind;
@@ -198,12 +199,17 @@ impl<'b> Doctor<'b> {
     pub fn problems(&self, state: &State) -> Vec<Problem> {
         let mut problems = self.problems_after(Duration::ZERO, state, DescriptionSource::Checks);
         final_pass(&mut problems);
-        problems
+        problems.into_iter().map(|problem| problem.render(self.now)).collect()
     }
 
     /// Returns the problems as they would be after `quiet` passes without a new entry, before the final pass.
     /// It changes nothing, so what the doctor says of an entry never depends on when that was read.
-    pub(crate) fn problems_after(&self, quiet: Duration, state: &State, source: DescriptionSource) -> Vec<Problem> {
+    pub(crate) fn problems_after(
+        &self,
+        quiet: Duration,
+        state: &State,
+        source: DescriptionSource,
+    ) -> Vec<ProblemRecord> {
         let now = self.now.after(quiet);
         let cluster =
             ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, now, ChangeSource::Entry);

@@ -15,6 +15,7 @@ use std::time::Instant;
 use super::episodes::{DescriptionSource, RecordedProblems};
 use super::problems::identity::{ProblemKey, assign_ids};
 use super::problems::problem::Problem;
+use super::problems::record::ProblemRecord;
 use super::problems::wrong_count;
 use super::view::report::DoctorReport;
 use super::{Doctor, advice, incidents};
@@ -30,13 +31,13 @@ pub struct IncidentWatch {
     path: PathBuf,
     /// The ended problems of the incidents that are open, or that a later problem can still continue. It also has those
     /// on which the repair of an open problem rests.
-    earlier: BTreeMap<String, Problem>,
+    earlier: BTreeMap<String, ProblemRecord>,
     /// The open problems of the last report.
-    open: Vec<Problem>,
+    open: Vec<ProblemRecord>,
     /// The open problems of the last replay, until the doctor of this one has adopted them.
     recorded: Option<RecordedProblems>,
     /// The wrong counts that were open when the last replay ended. An audit from a later snapshot lacks their starts.
-    wrong_counts: HashMap<ProblemKey, Problem>,
+    wrong_counts: HashMap<ProblemKey, ProblemRecord>,
     /// The entry of the last report.
     reported: Index,
     clock: Option<QuietClock>,
@@ -65,14 +66,14 @@ impl IncidentWatch {
         let mut open = self.recorded.take().map_or_else(|| std::mem::take(&mut self.open), |waiting| waiting.problems);
         open.retain(|problem| problem.since.index <= known_through);
         self.earlier.retain(|_, problem| problem.closed().is_some_and(|closed| closed <= known_through));
-        let (wrong_counts, problems): (Vec<_>, _) = open.into_iter().partition(|one| one.check == Problem::WRONG_COUNT);
+        let (wrong_counts, problems): (Vec<_>, _) = open.into_iter().partition(|one| one.is_wrong_count());
         self.wrong_counts = wrong_counts.into_iter().map(|problem| (problem.key(), problem)).collect();
         let handed_over = known_through.max(replay.base.index());
         self.recorded = Some(RecordedProblems { problems, known_through, handed_over });
     }
 
     /// Takes the ended problems of a ledger, in place of all that the watch remembers of earlier replays.
-    pub(crate) fn inherit(&mut self, mut ended: Vec<Problem>) {
+    pub(crate) fn inherit(&mut self, mut ended: Vec<ProblemRecord>) {
         assign_ids(&mut ended);
         self.earlier = ended.into_iter().map(by_id).collect();
         self.recorded = None;
@@ -93,8 +94,8 @@ impl IncidentWatch {
     pub(crate) fn report(
         &mut self,
         doctor: &Doctor<'_>,
-        mut problems: Vec<Problem>,
-        wrong_counts: impl Iterator<Item = Problem>,
+        mut problems: Vec<ProblemRecord>,
+        wrong_counts: impl Iterator<Item = ProblemRecord>,
         replay: &Replay,
     ) -> DoctorReport {
         // After a hole that no snapshot bridges, the state is not that of the last entry.
@@ -118,20 +119,20 @@ impl IncidentWatch {
             self.earlier.remove(&problem.id);
         }
         let all = self.open.iter().chain(self.earlier.values()).cloned().collect();
-        let report = DoctorReport::new(all, &[], now, replay.reached.is_sure() && doctor.is_complete(), &self.path);
+        let report = DoctorReport::of_records(all, now, replay.reached.is_sure() && doctor.is_complete(), &self.path);
         let may_go_on = |problem: &&Problem| match problem.until {
             None => problem.open,
-            Some(until) => incidents::can_be_continued(problem) && now.is_within(DECISION_MEMORY, until),
+            Some(until) => incidents::can_be_continued(&problem.record) && now.is_within(DECISION_MEMORY, until),
         };
         let unfinished: HashSet<_> = report.problems.iter().filter(may_go_on).map(|one| &one.incident).collect();
         let needed = report.problems.iter().filter(|problem| unfinished.contains(&problem.incident));
-        let recoveries = advice::recoveries(&report.problems);
+        let recoveries = advice::recoveries(report.problems.iter().map(|problem| &problem.record));
         let needed: HashSet<_> = needed.map(|problem| &problem.id).chain(&recoveries).collect();
         self.earlier.retain(|id, _| needed.contains(id));
         report.suggesting_log(replay)
     }
 }
 
-fn by_id(problem: Problem) -> (String, Problem) {
+fn by_id(problem: ProblemRecord) -> (String, ProblemRecord) {
     (problem.id.clone(), problem)
 }

@@ -10,7 +10,7 @@ use serde_json::value::RawValue;
 
 use super::sql::{CachedQueries, indexes, int};
 use super::stored_json;
-use crate::doctor::{Problem, ProblemRevision, RunningCounts};
+use crate::doctor::{ProblemRecord, ProblemRevision, RunningCounts};
 use crate::types::Index;
 
 /// A recorder rewrites the last block of a problem at each commit.
@@ -27,10 +27,10 @@ struct BlockKey<'p> {
 }
 
 impl<'p> BlockKey<'p> {
-    fn of(problem @ Problem { object, namespace, since, .. }: &'p Problem) -> Self {
+    fn of(problem @ ProblemRecord { object, namespace, since, .. }: &'p ProblemRecord) -> Self {
         BlockKey {
             object,
-            check: if problem.links.facts.is_some() { problem.topic() } else { &problem.check },
+            check: if problem.links.facts.is_some() { problem.topic() } else { problem.check.name() },
             namespace: namespace.as_deref(),
             since: int(since.index.0),
         }
@@ -47,9 +47,6 @@ struct StoredRevision<P> {
     #[serde(skip_serializing_if = "Option::is_none")]
     counts: Option<RunningCounts>,
 }
-
-#[derive(Serialize, Deserialize)]
-struct StoredDescription(#[serde(serialize_with = "Problem::serialize_stored")] Arc<Problem>);
 
 /// Adds revisions, which are in order, at entries that have none. With `fills_blocks`, they first fill up each
 /// problem's last block, which must be decoded and written again.
@@ -91,7 +88,7 @@ pub(super) fn remove(conn: &Connection, first: Index, last: Index) -> Result<()>
 }
 
 /// A problem as the doctor described it after an entry; `None` if the doctor had not found it yet.
-pub(super) fn of(conn: &Connection, problem: &Problem, at: Index) -> Result<Option<Problem>> {
+pub(super) fn of(conn: &Connection, problem: &ProblemRecord, at: Index) -> Result<Option<ProblemRecord>> {
     // A run that began later saw a later start. Another problem's revisions have that problem's start.
     // An older schema filed the revisions of an outage under the check of that time.
     let sql = "WITH same(name) AS (SELECT value FROM json_each(?7) UNION SELECT ?6)
@@ -102,18 +99,19 @@ pub(super) fn of(conn: &Connection, problem: &Problem, at: Index) -> Result<Opti
                            WHERE object = ?1 AND check_name IN same AND namespace IS ?3 AND idx = r.since_idx)))
                   AND (check_name IN (?2, ?6) OR ?8)
                 ORDER BY check_name IN (?2, ?6) DESC, idx DESC, id DESC LIMIT 1";
-    let Problem { check, namespace, object, since, links, .. } = problem;
+    let ProblemRecord { check, namespace, object, since, links, .. } = problem;
     let checks = serde_json::Value::from(problem.checks_of_topic()).to_string();
     let at_idx = int(at.0);
     let since_idx = int(since.index.0);
-    let values = params![object, check, namespace, at_idx, since_idx, problem.topic(), checks, links.facts.is_some()];
+    let values =
+        params![object, check.name(), namespace, at_idx, since_idx, problem.topic(), checks, links.facts.is_some()];
     let blocks = conn.rows(sql, values, block)?;
     let then = blocks.into_iter().flatten().rfind(|revision| revision.at <= at).map(|revision| revision.problem());
     let Some(then) = then else { return Ok(None) };
     Ok(Some(if then.since != *since {
-        Problem { since: *since, cause: problem.cause.clone(), id: problem.id.clone(), ..then }
+        ProblemRecord { since: *since, cause: problem.cause.clone(), id: problem.id.clone(), ..then }
     } else if then.links.facts.is_some() {
-        Problem { id: problem.id.clone(), ..then }
+        ProblemRecord { id: problem.id.clone(), ..then }
     } else {
         then
     }))
@@ -146,7 +144,7 @@ fn without_repeats(revisions: &[ProblemRevision]) -> io::Result<Vec<StoredRevisi
     for revision @ ProblemRevision { at, description, counts } in revisions {
         let mut problem = None;
         if previous.is_none_or(|previous| !Arc::ptr_eq(&previous.description, description)) {
-            let json = stored_json::to_string(&StoredDescription(description.clone()))?;
+            let json = stored_json::to_string(description)?;
             if json != previous_json {
                 previous_json.clone_from(&json);
                 problem = Some(RawValue::from_string(json)?);
@@ -162,12 +160,12 @@ fn without_repeats(revisions: &[ProblemRevision]) -> io::Result<Vec<StoredRevisi
 
 fn decode(block: &[u8]) -> io::Result<Vec<ProblemRevision>> {
     // From text, as in the table `problem`, so that one parser of problems is compiled.
-    let stored: Vec<StoredRevision<StoredDescription>> =
+    let stored: Vec<StoredRevision<Arc<ProblemRecord>>> =
         serde_json::from_str(&io::read_to_string(zstd::Decoder::new(block)?)?)?;
     let mut revisions: Vec<ProblemRevision> = Vec::with_capacity(stored.len());
     for StoredRevision { at, problem, counts } in stored {
         let description = match (problem, revisions.last()) {
-            (Some(StoredDescription(own)), _) => own,
+            (Some(own), _) => own,
             (None, Some(previous)) => previous.description.clone(),
             (None, None) => return Err(io::Error::other("a block of revisions begins without a problem")),
         };

@@ -12,12 +12,12 @@ use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::problems::output::{OutputSource, QuotedRun};
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::types::commands::LiveDetail;
 use crate::fsm::id::Id;
 use crate::types::{Index, JobKey};
 
-impl Problem {
+impl ProblemRecord {
     /// Returns the job and the entry of the cause or suspect, if that is a version which changed more than counts.
     pub(crate) fn blamed_update(&self) -> Option<(&JobKey, Index)> {
         let cause = self.cause.as_ref()?;
@@ -31,7 +31,7 @@ impl Problem {
     }
 }
 
-pub fn live_detail(problem: &Problem, job: &CheckedJob<'_>, inputs: &mut AdviceInputs) -> Option<LiveDetail> {
+pub fn live_detail(problem: &ProblemRecord, job: &CheckedJob<'_>, inputs: &mut AdviceInputs) -> Option<LiveDetail> {
     let Some((alloc, task)) = crashed_task(problem, job) else {
         return check_results(problem, job)
             .or_else(|| version_changes(problem, job))
@@ -47,7 +47,7 @@ pub fn live_detail(problem: &Problem, job: &CheckedJob<'_>, inputs: &mut AdviceI
 
 /// Returns the allocation of a running cluster whose output can explain the problem: one in which a task has crashed,
 /// or else one that runs without becoming healthy.
-pub fn output_source(problem: &Problem, job: &CheckedJob<'_>) -> Option<OutputSource> {
+pub fn output_source(problem: &ProblemRecord, job: &CheckedJob<'_>) -> Option<OutputSource> {
     job.cluster.health.live_checks.as_ref()?;
     if let Some((alloc, task)) = crashed_task(problem, job) {
         return Some(OutputSource {
@@ -80,7 +80,7 @@ pub fn output_source(problem: &Problem, job: &CheckedJob<'_>) -> Option<OutputSo
 }
 
 /// Nomad has the results of its own checks only.
-fn check_results(problem: &Problem, job: &CheckedJob<'_>) -> Option<LiveDetail> {
+fn check_results(problem: &ProblemRecord, job: &CheckedJob<'_>) -> Option<LiveDetail> {
     let mut checks = problem.stage_facts().filter(|stage| stage.until.is_none()).map(|stage| stage.symptom.check());
     if !checks.any(|check| matches!(check, CheckId::CheckFailing | CheckId::ChecksFailed | CheckId::DeploymentFailed)) {
         return None;
@@ -93,17 +93,14 @@ fn check_results(problem: &Problem, job: &CheckedJob<'_>) -> Option<LiveDetail> 
 }
 
 /// Returns true if a running cluster shows a problem of health checks, in groups that have no check in Nomad.
-fn are_checks_in_consul(problem: &Problem, job: &CheckedJob<'_>) -> bool {
+fn are_checks_in_consul(problem: &ProblemRecord, job: &CheckedJob<'_>) -> bool {
     let mut allocs = problem.evidence.allocations.iter().filter_map(|id| job.cluster.alloc(&Id::new(id)));
     job.cluster.health.live_checks.is_some()
-        && matches!(
-            CheckId::named(&problem.check),
-            Some(CheckId::CheckFailing | CheckId::CheckWarning | CheckId::ChecksFailed)
-        )
+        && matches!(problem.check.id(), Some(CheckId::CheckFailing | CheckId::CheckWarning | CheckId::ChecksFailed))
         && allocs.all(|alloc| job.needs().group(&alloc.row.task_group).is_some_and(|group| !group.checks.are_in_nomad))
 }
 
-fn version_changes(problem: &Problem, job: &CheckedJob<'_>) -> Option<LiveDetail> {
+fn version_changes(problem: &ProblemRecord, job: &CheckedJob<'_>) -> Option<LiveDetail> {
     let (key, entry) = problem.blamed_update()?;
     // The advice is not renewed when another job loses its old versions.
     if *key != job.row.key {
@@ -115,8 +112,8 @@ fn version_changes(problem: &Problem, job: &CheckedJob<'_>) -> Option<LiveDetail
 }
 
 /// Returns the task whose crash the problem describes, in an allocation in which it has crashed.
-fn crashed_task<'e>(problem: &Problem, job: &CheckedJob<'e>) -> Option<(CheckedAlloc<'e>, &'e TrackedTask)> {
-    let symptom = &problem.stage_facts().find(|stage| stage.symptom.check().name() == problem.check)?.symptom;
+fn crashed_task<'e>(problem: &ProblemRecord, job: &CheckedJob<'e>) -> Option<(CheckedAlloc<'e>, &'e TrackedTask)> {
+    let symptom = &problem.stage_facts().find(|stage| problem.check == stage.symptom.check())?.symptom;
     let mut named = problem.evidence.allocations.iter().filter_map(|id| job.cluster.alloc(&Id::new(id)));
     if symptom.check() == CheckId::FrequentRestarts {
         return named.find_map(|alloc| Some((alloc, alloc.tracked.tasks.iter().find(|task| keeps_crashing(task))?)));

@@ -37,7 +37,7 @@ use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::problems::repair::RepairProposal;
 use crate::fsm::table::TableName;
 use crate::types::JobKey;
@@ -68,7 +68,7 @@ impl AdviceInputs {
 }
 
 /// Sets the repair and the hints of `problems`, which must be all the open problems that describe `target`.
-pub(super) fn advise(target: &CheckTarget, problems: &mut [Problem], cluster: &ClusterView<'_>) -> AdviceInputs {
+pub(super) fn advise(target: &CheckTarget, problems: &mut [ProblemRecord], cluster: &ClusterView<'_>) -> AdviceInputs {
     let mut inputs = AdviceInputs::default();
     for problem in problems.iter_mut() {
         problem.clear_advice();
@@ -98,7 +98,7 @@ pub(super) fn advise(target: &CheckTarget, problems: &mut [Problem], cluster: &C
     inputs
 }
 
-fn advise_on_scheduler(problem: &mut Problem, cluster: &ClusterView<'_>) {
+fn advise_on_scheduler(problem: &mut ProblemRecord, cluster: &ClusterView<'_>) {
     let repair = problem.stage_facts().find_map(|stage| match stage.symptom {
         Symptom::SchedulerPaused(_) => Some(RepairStep::ResumeScheduler),
         Symptom::RegistrationRejected(_) => Some(RepairStep::AcceptRegistrations),
@@ -111,7 +111,7 @@ fn advise_on_scheduler(problem: &mut Problem, cluster: &ClusterView<'_>) {
     problem.take_advice(&Advice { repair, ..Advice::default() }, &RepairNeeds::default(), scope);
 }
 
-fn advise_on_job(key: &JobKey, problems: &mut [Problem], cluster: &ClusterView<'_>, inputs: &mut AdviceInputs) {
+fn advise_on_job(key: &JobKey, problems: &mut [ProblemRecord], cluster: &ClusterView<'_>, inputs: &mut AdviceInputs) {
     let Some(row) = cluster.state.job(key).filter(|row| !row.stop) else { return };
     let advice = JobSymptoms::of(problems).map(|symptoms| {
         let job = CheckedJob::new(cluster, row);
@@ -135,9 +135,9 @@ fn advise_on_job(key: &JobKey, problems: &mut [Problem], cluster: &ClusterView<'
     }
 }
 
-impl Problem {
+impl ProblemRecord {
     fn take_advice(&mut self, advice: &Advice, needs: &RepairNeeds, scope: CommandScope<'_>) {
-        self.edit_hints(|hints| hints.extend(advice.hints.iter().map(|hint| hint.words(scope))));
+        self.links.hints.extend(advice.hints.iter().map(|hint| hint.words(scope)));
         let Some(step) = &advice.repair else { return };
         self.links.repair_basis = Some(step.basis());
         self.links.note_beside_cause = step.note_beside(self.cause.as_ref());
@@ -157,7 +157,7 @@ impl Problem {
     }
 
     fn clear_advice(&mut self) {
-        self.edit_hints(Vec::clear);
+        self.links.hints.clear();
         self.repair = None;
         self.links.proposal = None;
         self.links.repair_basis = None;

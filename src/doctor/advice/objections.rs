@@ -7,7 +7,7 @@ use super::services::outranked_outage;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::problems::facts::StageFacts;
 use crate::doctor::problems::hint::ProblemHint;
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::problems::repair::{ProblemRepair, RepairBasis, RepairKind, RepairProposal};
 use crate::doctor::problems::review::review;
 use crate::doctor::types::terms::ProblemObject;
@@ -35,13 +35,13 @@ impl RepairDecision {
 
 /// Weighs the problems against each other, and settles their repairs. A report, the rows of a ledger and the list that
 /// the library returns all pass through here.
-pub fn final_pass(problems: &mut [Problem]) {
+pub fn final_pass(problems: &mut [ProblemRecord]) {
     review(problems);
     settle_repairs(problems);
 }
 
-pub(super) fn settle_repairs(problems: &mut [Problem]) {
-    let dependencies = DependencyStates::of(problems);
+pub(super) fn settle_repairs(problems: &mut [ProblemRecord]) {
+    let dependencies = DependencyStates::of(problems.iter());
     let cleared: HashSet<_> = problems.iter().filter_map(cleared_update).collect();
     let (mut open, ended): (Vec<_>, Vec<_>) = problems.iter_mut().partition(|problem| problem.open);
     // A ledger closes a problem that ended in a gap without describing it again.
@@ -55,7 +55,7 @@ pub(super) fn settle_repairs(problems: &mut [Problem]) {
         let mut decision = judge(problem, &dependencies, &cleared);
         if let Some(repair) = &decision.offered
             && problem.object_kind == ProblemObject::Job
-            && problem.check != Problem::WRONG_COUNT
+            && !problem.is_wrong_count()
             && chosen.entry(problem.object_key()).or_insert_with(|| repair.clone()) != repair
         {
             decision = RepairDecision::default();
@@ -64,7 +64,7 @@ pub(super) fn settle_repairs(problems: &mut [Problem]) {
     }
 }
 
-fn judge(problem: &Problem, dependencies: &DependencyStates, cleared: &HashSet<Index>) -> RepairDecision {
+fn judge(problem: &ProblemRecord, dependencies: &DependencyStates, cleared: &HashSet<Index>) -> RepairDecision {
     match (problem.links.repair_basis, &problem.links.proposal, &problem.repair) {
         (Some(RepairBasis::Update(entry)), ..) if cleared.contains(&entry) => RepairDecision::default(),
         (_, Some(proposal), _) => judge_proposal(proposal, problem, dependencies),
@@ -75,7 +75,11 @@ fn judge(problem: &Problem, dependencies: &DependencyStates, cleared: &HashSet<I
     }
 }
 
-fn judge_proposal(proposal: &RepairProposal, problem: &Problem, dependencies: &DependencyStates) -> RepairDecision {
+fn judge_proposal(
+    proposal: &RepairProposal,
+    problem: &ProblemRecord,
+    dependencies: &DependencyStates,
+) -> RepairDecision {
     if let Some(objection) = proposal.objection.clone().or_else(|| dependencies.objection(problem, proposal)) {
         return RepairDecision::deferred(objection);
     }
@@ -93,21 +97,21 @@ fn judge_proposal(proposal: &RepairProposal, problem: &Problem, dependencies: &D
     RepairDecision::deferred(ProblemHint::new(condition, &proposal.repair.command, "."))
 }
 
-fn apply(decision: RepairDecision, problem: &mut Problem) {
+fn apply(decision: RepairDecision, problem: &mut ProblemRecord) {
     if let Some(outdated) = problem.links.proposal.as_mut().and_then(|proposal| proposal.hint.take()) {
-        problem.edit_hints(|hints| hints.retain(|hint| hint.to_string() != outdated));
+        problem.links.hints.retain(|hint| hint.to_string() != outdated);
     }
     problem.repair = decision.offered;
     let Some(hint) = decision.hint else { return };
     if let Some(proposal) = &mut problem.links.proposal {
         proposal.hint = Some(hint.to_string());
     }
-    problem.edit_hints(|hints| hints.insert(0, hint));
+    problem.links.hints.insert(0, hint);
 }
 
 /// Returns the update on which the repair of an open problem rests, if the other problems have cleared it.
 /// The error of an outside system says nothing about how the version had failed before that error.
-fn cleared_update(problem: &Problem) -> Option<Index> {
+fn cleared_update(problem: &ProblemRecord) -> Option<Index> {
     let RepairBasis::Update(update) = problem.links.repair_basis? else { return None };
     let is_update = |cause: &ProblemCause| cause.index == update;
     let had_failed = problem.stage_facts().any(|stage| stage.cause().is_some_and(is_update));

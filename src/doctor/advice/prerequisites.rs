@@ -21,7 +21,7 @@ use crate::doctor::cluster::job::{CheckedJob, csi_volumes};
 use crate::doctor::problems::dependencies::{Dependency, DependencyId};
 use crate::doctor::problems::ending::EndingKind;
 use crate::doctor::problems::hint::ProblemHint;
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::problems::repair::RepairProposal;
 use crate::doctor::types::name_list::NameList;
 use crate::doctor::types::terms::ProblemObject;
@@ -114,7 +114,7 @@ struct DependencySign {
     problem: String,
 }
 
-fn keep_latest(sign: &mut Option<DependencySign>, at: Mark, problem: &Problem) {
+fn keep_latest(sign: &mut Option<DependencySign>, at: Mark, problem: &ProblemRecord) {
     if !has_come_since(sign.as_ref(), at) {
         *sign = Some(DependencySign { at, problem: problem.id.clone() });
     }
@@ -134,7 +134,7 @@ struct DependencyFailure {
 
 impl DependencyState {
     /// Returns the failures that count against the repair of a problem.
-    fn failures_against(&self, problem: &Problem) -> Vec<&DependencyFailure> {
+    fn failures_against(&self, problem: &ProblemRecord) -> Vec<&DependencyFailure> {
         let job = problem.object_name();
         let is_current = |failure: &&DependencyFailure| {
             let is_recent = |last: Mark| {
@@ -159,7 +159,7 @@ impl DependencyState {
     }
 
     /// Returns the hint to print instead of the repair, or `None` if the repair need not wait for this dependency.
-    fn hint_for(&self, problem: &Problem, command: &str) -> Option<ProblemHint> {
+    fn hint_for(&self, problem: &ProblemRecord, command: &str) -> Option<ProblemHint> {
         let failures = self.failures_against(problem);
         let job = problem.object_name();
         if failures.is_empty() {
@@ -186,9 +186,9 @@ pub struct DependencyStates {
 }
 
 impl DependencyStates {
-    pub fn of(problems: &[Problem]) -> Self {
+    pub fn of<'p>(problems: impl Iterator<Item = &'p ProblemRecord> + Clone) -> Self {
         let mut states = DependencyStates::default();
-        for problem in problems.iter().filter(|problem| problem.object_kind == ProblemObject::Job) {
+        for problem in problems.clone().filter(|problem| problem.object_kind == ProblemObject::Job) {
             if problem.open {
                 states.note_failures(problem);
             } else {
@@ -197,7 +197,7 @@ impl DependencyStates {
             states.note_pulls(problem);
             states.note_missing_images(problem);
         }
-        for plugin in problems.iter().filter(|one| one.object_kind == ProblemObject::Plugin && one.is_open_error()) {
+        for plugin in problems.filter(|one| one.object_kind == ProblemObject::Plugin && one.is_open_error()) {
             let failure = DependencyFailure { job: plugin.object_name(), last_attempt: None, refused_since: None };
             states.entry(Dependency::Plugin(plugin.object.clone())).failures.push(failure);
         }
@@ -205,7 +205,7 @@ impl DependencyStates {
     }
 
     /// Returns the hint that takes the place of a repair while something that it needs is broken.
-    pub fn objection(&self, problem: &Problem, proposal: &RepairProposal) -> Option<ProblemHint> {
+    pub fn objection(&self, problem: &ProblemRecord, proposal: &RepairProposal) -> Option<ProblemHint> {
         proposal.needs.iter().find_map(|id| self.systems.get(id)?.hint_for(problem, &proposal.repair.command))
     }
 
@@ -226,7 +226,7 @@ impl DependencyStates {
         })
     }
 
-    fn note_failures(&mut self, problem: &Problem) {
+    fn note_failures(&mut self, problem: &ProblemRecord) {
         if problem.outage {
             self.providers.insert(Dependency::Job(problem.object_key()).id(), problem.object_name());
         }
@@ -246,7 +246,7 @@ impl DependencyStates {
     }
 
     /// A job that an act has repaired may no longer need the dependency, so its recovery shows nothing.
-    fn note_ending(&mut self, problem: &Problem) {
+    fn note_ending(&mut self, problem: &ProblemRecord) {
         let Some(until) = problem.until else { return };
         if !problem.ending.as_ref().is_some_and(|ending| ending.recovered && ending.kind != EndingKind::Repaired) {
             return;
@@ -257,7 +257,7 @@ impl DependencyStates {
     }
 
     /// A task that exits after an update has changed its image shows that this image could be pulled.
-    fn note_pulls(&mut self, problem: &Problem) {
+    fn note_pulls(&mut self, problem: &ProblemRecord) {
         for stage in problem.stage_facts() {
             let (Some(failure), Some(update)) = (stage.symptom.failure(), stage.cause()) else { continue };
             // A node can still have the image to which a job was reverted.
@@ -280,7 +280,7 @@ impl DependencyStates {
         }
     }
 
-    fn note_missing_images(&mut self, problem: &Problem) {
+    fn note_missing_images(&mut self, problem: &ProblemRecord) {
         const MISSING_IMAGE: ErrorKind = ErrorKind { step: FailedStep::Pull, reason: FailureReason::NotFound };
         for stage in problem.stage_facts().filter(|stage| stage.details.error_kind == Some(MISSING_IMAGE)) {
             if let Some(registry) = stage.client_error().and_then(|error| error.server) {
@@ -291,7 +291,7 @@ impl DependencyStates {
 }
 
 /// Returns the IDs of the problems that show a dependency to work or to answer, although others still have its error.
-pub fn recoveries(problems: &[Problem]) -> BTreeSet<String> {
+pub fn recoveries<'p>(problems: impl Iterator<Item = &'p ProblemRecord> + Clone) -> BTreeSet<String> {
     let states = DependencyStates::of(problems).systems.into_values().filter(|state| !state.failures.is_empty());
     states.flat_map(|state| [state.recovery, state.answer]).flatten().map(|sign| sign.problem).collect()
 }

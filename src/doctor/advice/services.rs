@@ -8,14 +8,14 @@ use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::hint::ProblemHint;
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::problems::repair::{ProblemRepair, RepairBasis, RepairKind};
 use crate::doctor::types::commands::NomadCommand;
 use crate::fsm::table::RowKey;
 use crate::types::JobKey;
 
 /// Until a stale registration is an error, its client may still delete it.
-pub fn add_deletion(registration: &RowKey, problem: &mut Problem, cluster: &ClusterView<'_>) {
+pub fn add_deletion(registration: &RowKey, problem: &mut ProblemRecord, cluster: &ClusterView<'_>) {
     if !problem.is_open_error() {
         return;
     }
@@ -26,13 +26,13 @@ pub fn add_deletion(registration: &RowKey, problem: &mut Problem, cluster: &Clus
     problem.links.repair_basis = Some(RepairBasis::State);
 }
 
-pub fn add_hints<'e>(job: &JobKey, problem: &mut Problem, cluster: &'e ClusterView<'e>) {
+pub fn add_hints<'e>(job: &JobKey, problem: &mut ProblemRecord, cluster: &'e ClusterView<'e>) {
     let hints =
         [restart(job, problem, cluster), earlier_outage(problem).or_else(|| undated_provider(job, problem, cluster))];
-    problem.edit_hints(|known| known.extend(hints.into_iter().flatten()));
+    problem.links.hints.extend(hints.into_iter().flatten());
 }
 
-fn restart(job: &JobKey, problem: &Problem, cluster: &ClusterView<'_>) -> Option<ProblemHint> {
+fn restart(job: &JobKey, problem: &ProblemRecord, cluster: &ClusterView<'_>) -> Option<ProblemHint> {
     let Symptom::ServiceUnregistered(missing) = &problem.stage_facts().next()?.symptom else { return None };
     let scope = CommandScope { region: &cluster.region(), job };
     let command = scope.in_namespace("alloc restart").with(missing.allocs.shown().next()?).line();
@@ -45,20 +45,20 @@ fn restart(job: &JobKey, problem: &Problem, cluster: &ClusterView<'_>) -> Option
 }
 
 /// Returns a provider's outage that is not suspected, because a later act changed the job itself.
-pub(super) fn outranked_outage(problem: &Problem) -> Option<&Candidate> {
+pub(super) fn outranked_outage(problem: &ProblemRecord) -> Option<&Candidate> {
     let cause = problem.cause.as_ref().filter(|cause| !cause.is_proven() && cause.through.is_none())?;
     let candidates = problem.stage_facts().flat_map(|stage| stage.explanation.candidates.iter());
     let mut outages = candidates.filter(|one| one.is_suspect() && one.has(CauseEvidence::ServiceDown));
     outages.find(|outage| cause.at().is_after(outage.act.at()))
 }
 
-fn earlier_outage(problem: &Problem) -> Option<ProblemHint> {
+fn earlier_outage(problem: &ProblemRecord) -> Option<ProblemHint> {
     let CauseLink::ServiceDown { service, reader, .. } = outranked_outage(problem)?.links.last()? else { return None };
     Some(ProblemHint::plain(format!("{reader} reads the service {service}, which was down too, but may not need it.")))
 }
 
 /// A provider that fails its health checks is no suspect for an older failure, although it may have failed first.
-fn undated_provider<'e>(job: &JobKey, problem: &Problem, cluster: &'e ClusterView<'e>) -> Option<ProblemHint> {
+fn undated_provider<'e>(job: &JobKey, problem: &ProblemRecord, cluster: &'e ClusterView<'e>) -> Option<ProblemHint> {
     let mut suspects = problem.cause.iter().flat_map(|cause| cause.alternative.as_deref().into_iter().chain([cause]));
     if cluster.health.live_checks.is_none()
         || !problem.is_outage()

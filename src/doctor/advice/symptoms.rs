@@ -7,14 +7,14 @@ use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::{CheckFamily, CheckId, Symptom};
 use crate::doctor::problems::dependencies::Dependency;
 use crate::doctor::problems::facts::StageFacts;
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 
 pub struct JobSymptoms<'p> {
-    pub problems: Vec<&'p Problem>,
+    pub problems: Vec<&'p ProblemRecord>,
 }
 
 /// Returns true if the problem is about the job's allocations, runs or deployment. No repair ends any other problem.
-pub fn takes_advice(problem: &Problem) -> bool {
+pub fn takes_advice(problem: &ProblemRecord) -> bool {
     problem.stage_facts().map(|stage| stage.symptom.check().info()).any(|check| match check.family {
         CheckFamily::Replacement => false,
         CheckFamily::WaitingDeployment | CheckFamily::FailedEvaluations => true,
@@ -24,7 +24,7 @@ pub fn takes_advice(problem: &Problem) -> bool {
 
 impl<'p> JobSymptoms<'p> {
     /// Returns `None` if none of the problems takes advice.
-    pub fn of(problems: &'p [Problem]) -> Option<Self> {
+    pub fn of(problems: &'p [ProblemRecord]) -> Option<Self> {
         let problems: Vec<_> = problems.iter().filter(|problem| takes_advice(problem)).collect();
         (!problems.is_empty()).then_some(JobSymptoms { problems })
     }
@@ -44,7 +44,7 @@ impl<'p> JobSymptoms<'p> {
 
     /// Returns the causes and suspects of what is wrong now. A deploy that only waits for promotion has broken nothing.
     pub fn causes(&self) -> impl Iterator<Item = &'p ProblemCause> {
-        let faults = self.problems.iter().filter(|problem| problem.check != CheckId::AwaitingPromotion.name());
+        let faults = self.problems.iter().filter(|problem| problem.check != CheckId::AwaitingPromotion);
         faults.flat_map(|problem| {
             let current = problem.stage_facts().filter(|stage| stage.until.is_none());
             problem.cause.iter().chain(current.filter_map(StageFacts::cause))

@@ -18,13 +18,13 @@ use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::{ChangeSource, ClusterView};
 use crate::doctor::problems::ending::ProblemEnding;
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use decision::{EndingCandidate, EndingEvidence, EndingSituation, decide};
 
 /// A problem that the doctor is closing.
 #[derive(Clone, Copy)]
 struct EndedProblem<'e> {
-    problem: &'e Problem,
+    problem: &'e ProblemRecord,
     until: Mark,
     cluster: &'e ClusterView<'e>,
 }
@@ -53,7 +53,7 @@ impl CheckedJob<'_> {
 
 /// Returns `None` if the evidence does not show how the problem ended. `target` is the last object that had it.
 pub fn ending_of<'e>(
-    problem: &'e Problem,
+    problem: &'e ProblemRecord,
     target: &CheckTarget,
     cluster: &'e ClusterView<'e>,
 ) -> Option<ProblemEnding> {

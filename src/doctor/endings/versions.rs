@@ -104,7 +104,7 @@ fn evidence_for(
     if changes_cause {
         return Some(EndingEvidence::ChangedCause);
     }
-    if is_placement || (changes(FieldClass::Execution) && ended.problem.check != CheckId::Unplaceable.name()) {
+    if is_placement || (changes(FieldClass::Execution) && ended.problem.check != CheckId::Unplaceable) {
         return Some(EndingEvidence::BearsOnSymptom);
     }
     recovery?.was_placed_right_after(act.at()).then_some(EndingEvidence::Retried)

@@ -13,7 +13,7 @@ use crate::doctor::checks::{CheckFamily, CheckId, CheckRole};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::identity::ProblemTopic;
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::types::terms::{ProblemObject, ProblemSeverity};
 use crate::fsm::id::Id;
 use crate::types::{Index, JobKey};
@@ -21,7 +21,7 @@ use crate::types::{Index, JobKey};
 /// The problems that an earlier replay knew to be open.
 #[derive(Clone, Debug)]
 pub(crate) struct RecordedProblems {
-    pub problems: Vec<Problem>,
+    pub problems: Vec<ProblemRecord>,
     /// The last entry at which they were known to be open.
     pub known_through: Index,
     /// The entry after which the new replay is responsible for them. Any entries between the two had no state.
@@ -29,9 +29,9 @@ pub(crate) struct RecordedProblems {
 }
 
 /// Returns what a recorded problem is about. The other kinds of objects have no symptom that a snapshot can lack.
-fn target_of(problem: &Problem) -> Option<CheckTarget> {
+fn target_of(problem: &ProblemRecord) -> Option<CheckTarget> {
     let own = problem.object_key();
-    let is_of_parent = CheckId::named(&problem.check)?.info().family == CheckFamily::FailedRuns;
+    let is_of_parent = problem.check.info()?.family == CheckFamily::FailedRuns;
     let child = if is_of_parent { None } else { problem.evidence.jobs.first() };
     match problem.object_kind {
         ProblemObject::Job => {
@@ -43,18 +43,18 @@ fn target_of(problem: &Problem) -> Option<CheckTarget> {
     }
 }
 
-impl Problem {
+impl ProblemRecord {
     /// Returns true if the problem is an outage of the job itself, or can be a stage of one. Only such a problem stays
     /// open after garbage collection has removed the job.
     pub(crate) fn is_about_allocations_of_job(&self) -> bool {
-        let can_be_stage = CheckId::named(&self.check).is_some_and(|check| check.info().role != CheckRole::Other);
+        let can_be_stage = self.check.info().is_some_and(|check| check.role != CheckRole::Other);
         (can_be_stage || self.is_outage()) && target_of(self) == Some(CheckTarget::Job(self.object_key()))
     }
 }
 
 impl Episodes {
     /// Whether a recorded problem is open under its own ID.
-    pub fn follows(&self, problem: &Problem) -> bool {
+    pub fn follows(&self, problem: &ProblemRecord) -> bool {
         self.episode_for(problem).is_some_and(|own| own.has_id(&problem.id))
     }
 
@@ -64,7 +64,8 @@ impl Episodes {
         let RecordedProblems { problems, known_through, handed_over } = recorded;
         self.resolved.retain(|ended| ended.closed().is_some_and(|closed| closed > *handed_over));
         problems.retain(|problem| {
-            let is_same = |ended: &&mut Problem| ended.since.index <= *handed_over && ended.key() == problem.key();
+            let is_same =
+                |ended: &&mut ProblemRecord| ended.since.index <= *handed_over && ended.key() == problem.key();
             if let Some(ended) = self.resolved.iter_mut().find(is_same) {
                 *ended = problem.continued(ended);
                 return false;
@@ -97,7 +98,7 @@ impl Episodes {
         examples.into_iter().collect::<BTreeSet<_>>().into_iter().collect()
     }
 
-    fn episode_for(&self, problem: &Problem) -> Option<&Episode> {
+    fn episode_for(&self, problem: &ProblemRecord) -> Option<&Episode> {
         self.open.get(&self.key_for(problem)?)
     }
 
@@ -122,8 +123,8 @@ impl Episodes {
     }
 
     /// Returns the key under which the doctor follows a recorded problem; `None` for a wrong count.
-    fn key_for(&self, problem: &Problem) -> Option<EpisodeKey> {
-        let check = CheckId::named(&problem.check)?;
+    fn key_for(&self, problem: &ProblemRecord) -> Option<EpisodeKey> {
+        let check = problem.check.id()?;
         let key = |topic| EpisodeKey { topic, object: problem.object_key() };
         let of_check = key(ProblemTopic::Check(check));
         let of_outage = key(ProblemTopic::Outage);
@@ -136,7 +137,7 @@ impl Episodes {
     fn continue_recorded(
         &mut self,
         key: &EpisodeKey,
-        mut problem: Problem,
+        mut problem: ProblemRecord,
         is_first: bool,
         known_through: Index,
         cluster: &ClusterView<'_>,

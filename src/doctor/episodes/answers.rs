@@ -10,7 +10,7 @@ use super::{EpisodeKey, Episodes};
 use crate::doctor::advice::advise;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::fsm::row::Alloc;
 use crate::replay::Replayed;
 use crate::types::Index;
@@ -36,7 +36,7 @@ fn dependencies(episode: &Episode, cluster: &ClusterView<'_>) -> Vec<CheckTarget
 
 impl Episodes {
     /// The problem as it is now. What it quotes can have changed since its target was examined.
-    fn describe(&self, key: &EpisodeKey, episode: &Episode, cluster: &ClusterView<'_>) -> Option<Problem> {
+    fn describe(&self, key: &EpisodeKey, episode: &Episode, cluster: &ClusterView<'_>) -> Option<ProblemRecord> {
         let target = episode.described_target()?;
         let mut episode = episode.clone();
         let open = self.open_problems(target, self.of_target.get(target).map_or(&[], Vec::as_slice), cluster);
@@ -60,7 +60,7 @@ impl Episodes {
         cluster: &ClusterView<'_>,
         outstanding: &BTreeSet<CheckTarget>,
         source: DescriptionSource,
-    ) -> Vec<Problem> {
+    ) -> Vec<ProblemRecord> {
         let copy = (!outstanding.is_empty()).then(|| self.after_examining(outstanding, cluster));
         let current = copy.as_ref().unwrap_or(self);
         let revisions = self.revisions.as_ref().filter(|_| source == DescriptionSource::Revisions);
@@ -89,11 +89,7 @@ impl Episodes {
             }
         }
         let open = open.into_values().flatten();
-        let mut problems: Vec<_> = current.resolved.iter().cloned().chain(open).map(Problem::worded).collect();
-        for problem in &mut problems {
-            problem.measure(cluster.now);
-        }
-        problems
+        current.resolved.iter().cloned().chain(open).collect()
     }
 
     /// Returns a copy in which the targets have been examined. Its revisions say which episodes that has concerned.

@@ -1,4 +1,4 @@
-//! One symptom as the doctor keeps it between entries. A [`Problem`] is made from it only for an answer.
+//! One symptom as the doctor keeps it between entries. A [`ProblemRecord`] is made from it only for an answer.
 
 use std::sync::Arc;
 
@@ -8,8 +8,8 @@ use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::checks::answer::finding::CheckFinding;
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::problems::links::ProblemLinks;
-use crate::doctor::problems::problem::Problem;
-use crate::doctor::types::commands::NextCommand;
+use crate::doctor::problems::record::ProblemRecord;
+
 use crate::doctor::types::terms::{ProblemObject, ProblemSeverity};
 use crate::fsm::table::RowKey;
 
@@ -71,17 +71,17 @@ impl Description {
     }
 
     /// Returns the problem that the symptom would be on its own, without facts, text or an ID.
-    pub fn to_problem(&self) -> Problem {
+    pub fn to_problem(&self) -> ProblemRecord {
         let links =
             ProblemLinks { clues: self.finding.clues.clone(), is_fault: self.is_fault, ..ProblemLinks::default() };
-        let mut problem = Problem {
+        let mut problem = ProblemRecord {
             severity: self.severity,
             outage: self.is_down,
             never_worked: self.never_worked,
-            next: self.finding.clues.next.as_ref().map(NextCommand::line).unwrap_or_default(),
+
             evidence: self.finding.evidence.clone(),
             links,
-            ..Problem::new(self.check().name(), self.object_kind, &self.object, self.finding.since)
+            ..ProblemRecord::new(self.check(), self.object_kind, &self.object, self.finding.since)
         };
         problem.set_cause(self.explanation.cause().cloned());
         problem

@@ -19,7 +19,7 @@ use crate::doctor::cluster::job::OpenProblems;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::facts::{DatedError, OtherTargets, ProblemFacts, StageFacts};
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::problems::running_counts::RunningCounts;
 use crate::doctor::severity::{self, ProblemHistory};
 use crate::types::Index;
@@ -293,7 +293,7 @@ impl Episode {
         ProblemHistory { has_paged: self.has_paged, has_ended, can_relapse }
     }
 
-    pub fn open_problem(&self) -> Option<Problem> {
+    pub fn open_problem(&self) -> Option<ProblemRecord> {
         let mut described: Vec<_> = self.stages.iter().enumerate().filter(|(_, stage)| stage.until.is_none()).collect();
         described.sort_by_key(|(_, stage)| (!stage.latest.is_fault, stage.check()));
         let most_informative = self.stages.iter().enumerate().min_by_key(|(_, stage)| stage.rank())?;
@@ -307,7 +307,7 @@ impl Episode {
         if lead.check().info().role == CheckRole::LastResort {
             // While the job only waits for its next attempt, the problem is still known by what went wrong.
             let known = &most_informative.1.worst;
-            problem.check = known.check().name().to_owned();
+            problem.check = known.check().into();
             problem.links.clues.error.clone_from(&known.finding.clues.error);
             problem.links.clues.place.clone_from(&known.finding.clues.place);
             if lead.latest.finding.reason.is_none() {
@@ -331,7 +331,7 @@ impl Episode {
 
     /// Returns the counts that bring a description of the example up to date after other targets were examined. It
     /// returns `None` if those targets may have changed more than their number.
-    pub fn counts_for(&self, description: &Problem) -> Option<RunningCounts> {
+    pub fn counts_for(&self, description: &ProblemRecord) -> Option<RunningCounts> {
         let facts = description.links.facts.as_ref()?;
         let others = self.targets.len().saturating_sub(1);
         let is_still_shared = facts.others.is_some() && others > 0;
@@ -343,7 +343,7 @@ impl Episode {
     }
 
     /// The problem with the words of its worst moments. The doctor learned `now` that it has ended.
-    pub fn ended_problem(&self, now: Mark) -> Option<Problem> {
+    pub fn ended_problem(&self, now: Mark) -> Option<ProblemRecord> {
         let recovered = self.outage.as_ref().and_then(|outage| outage.recovered);
         let mut ended = self.clone();
         ended.stages.retain(|stage| !stage.is_after(recovered));
@@ -383,8 +383,8 @@ impl Episode {
     }
 
     /// `described` has the positions of the stages that the sentence describes, and `lead` describes the first of them.
-    fn problem(&self, lead: &Description, described: Vec<usize>, working_count: Option<WorkingCount>) -> Problem {
-        let mut problem = Problem { id: self.id.clone(), since: self.since, ..lead.to_problem() };
+    fn problem(&self, lead: &Description, described: Vec<usize>, working_count: Option<WorkingCount>) -> ProblemRecord {
+        let mut problem = ProblemRecord { id: self.id.clone(), since: self.since, ..lead.to_problem() };
         // A failed deployment or an exhausted policy must stay in the incident of the failures that led to it.
         let mut earlier = self.stages.iter().map(|stage| &stage.latest);
         if lead.finding.symptom.failure().is_some()

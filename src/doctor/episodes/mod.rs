@@ -36,7 +36,7 @@ use crate::doctor::cluster::tracker::Tracker;
 use crate::doctor::cluster::view::{ChangeSource, ClusterView};
 use crate::doctor::endings::ending_of;
 use crate::doctor::problems::identity::ProblemTopic;
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::severity::{MeasuredHarm, severity};
 use crate::doctor::types::effect::SymptomEffect;
 use crate::doctor::types::terms::ProblemSeverity;
@@ -71,7 +71,7 @@ pub(super) struct Episodes {
     #[serde(skip)]
     pub unjudged: Vec<CheckTarget>,
     #[serde(skip)]
-    resolved: Vec<Problem>,
+    resolved: Vec<ProblemRecord>,
     /// The targets about which partial evidence has left something unknown.
     #[serde(skip)]
     pub gaps: BTreeMap<CheckTarget, CheckGap>,
@@ -374,7 +374,7 @@ impl Episodes {
     }
 
     /// Whether a problem stays open although its symptom is gone, because only garbage collection removed it.
-    /// `Problem::outlasts_collection` has the same rule for a stored problem.
+    /// `ProblemRecord::outlasts_collection` has the same rule for a stored problem.
     fn is_held(&self, key: &EpisodeKey, target: &CheckTarget, cluster: &ClusterView<'_>) -> bool {
         let has_reason = |episode: &&Episode| episode.checks().any(|check| check.info().role != CheckRole::LastResort);
         let Some(episode) = self

@@ -4,13 +4,13 @@ use crate::cluster::acts::released;
 use crate::doctor::checks::{CheckFamily, RecordedSymptom};
 use crate::doctor::cluster::tracker::Tracker;
 use crate::doctor::problems::facts::{ProblemFacts, StageFacts};
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::fsm::state::State;
 use crate::types::Index;
 
 impl Tracker {
     /// Learns from a problem that was open at the entry `known_through`. `state` is that of the replay.
-    pub fn reload(&mut self, problem: &Problem, known_through: Index, state: &State) {
+    pub fn reload(&mut self, problem: &ProblemRecord, known_through: Index, state: &State) {
         let Some(facts) = problem.facts_or_older() else { return };
         if facts.is_outage {
             self.reload_outage(problem, &facts, known_through, state);
@@ -35,7 +35,7 @@ impl Tracker {
         reload(recorded, self);
     }
 
-    fn reload_outage(&mut self, problem: &Problem, facts: &ProblemFacts, known_through: Index, state: &State) {
+    fn reload_outage(&mut self, problem: &ProblemRecord, facts: &ProblemFacts, known_through: Index, state: &State) {
         let Some(job) = state.job(&problem.object_key()) else { return };
         // A version that came after the last sign of a crash loop may be the repair.
         let is_looping = |stage: &StageFacts| {

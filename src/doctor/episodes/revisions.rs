@@ -10,7 +10,7 @@ use super::advice_watch::AdviceWatch;
 use super::episode::Episode;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::problems::running_counts::RunningCounts;
 use crate::fsm::row::Alloc;
 use crate::types::Index;
@@ -20,19 +20,18 @@ use crate::types::Index;
 pub(crate) struct ProblemRevision {
     pub at: Index,
     /// Consecutive revisions that differ only in their counts share this.
-    #[serde(serialize_with = "Problem::serialize_stored")]
-    pub description: Arc<Problem>,
+    pub description: Arc<ProblemRecord>,
     /// These replace the counts in the description.
     pub counts: Option<RunningCounts>,
 }
 
 impl ProblemRevision {
-    pub fn new(at: Index, problem: Problem) -> Self {
+    pub fn new(at: Index, problem: ProblemRecord) -> Self {
         ProblemRevision { at, description: Arc::new(problem), counts: None }
     }
 
-    pub fn problem(&self) -> Problem {
-        let mut problem = Problem::clone(&self.description);
+    pub fn problem(&self) -> ProblemRecord {
+        let mut problem = ProblemRecord::clone(&self.description);
         if let Some(counts) = self.counts {
             counts.apply_to(&mut problem);
         }
@@ -99,7 +98,7 @@ impl Revisions {
         }
     }
 
-    pub fn note(&mut self, key: &EpisodeKey, at: Index, mut problem: Problem) {
+    pub fn note(&mut self, key: &EpisodeKey, at: Index, mut problem: ProblemRecord) {
         if let Some(latest) = self.latest.get_mut(key) {
             let counts = RunningCounts::of(&problem);
             RunningCounts::of(&latest.description).apply_to(&mut problem);
@@ -128,7 +127,7 @@ impl Revisions {
     }
 
     /// Returns the last revision of an open episode, unless the episode has been examined since.
-    pub fn current(&self, key: &EpisodeKey) -> Option<Problem> {
+    pub fn current(&self, key: &EpisodeKey) -> Option<ProblemRecord> {
         self.latest.get(key).filter(|_| !self.is_pending(key)).map(ProblemRevision::problem)
     }
 
@@ -138,7 +137,7 @@ impl Revisions {
         self.quoting_nodes.remove(key);
     }
 
-    pub fn close(&mut self, key: &EpisodeKey, at: Index, problem: Problem) {
+    pub fn close(&mut self, key: &EpisodeKey, at: Index, problem: ProblemRecord) {
         self.latest.remove(key);
         self.outdated.remove(key);
         self.quoting_nodes.remove(key);
@@ -149,7 +148,7 @@ impl Revisions {
         self.note_ended(at, problem);
     }
 
-    pub fn note_ended(&mut self, at: Index, problem: Problem) {
+    pub fn note_ended(&mut self, at: Index, problem: ProblemRecord) {
         self.list.push(ProblemRevision::new(at, problem));
     }
 }

@@ -19,9 +19,9 @@ use crate::cluster::model::statuses::{
     ClientStatus, DeploymentStatus, EvalStatus, HasAllocStatus, HasJobType, HasStatus,
 };
 use crate::cluster::words::{Tense, health_check};
+use crate::doctor::checks::GateRole;
 use crate::doctor::checks::awaiting_promotion::awaits_promotion;
 use crate::doctor::checks::support::unsound_check::UnsoundCheck;
-use crate::doctor::checks::{CheckId, GateRole};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::versions::JobVersion;
 use crate::doctor::problems::problem::Problem;
@@ -323,7 +323,7 @@ fn task(task: &TrackedTask, slot: TaskSlot, collected_crashes: Option<TaskCrashe
 
 /// Returns `None` for a warning that only says that allocations were replaced.
 fn problem(problem: &Problem, status: &HealthStatus) -> Option<GateProblem> {
-    let check = CheckId::named(&problem.check);
+    let check = problem.record.check.id();
     let is_error = problem.is_open_error();
     let topic = match check {
         Some(check) if check.is_replacement() && !is_error => return None,

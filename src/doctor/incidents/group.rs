@@ -9,7 +9,7 @@ use super::nodes::SharedPlace;
 use crate::cluster::acts::operations::Operation;
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::{DECISION_MEMORY, JOINT_ONSET};
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 
 /// What the leading problems of a group have in common.
 #[derive(Clone, Debug)]
@@ -31,7 +31,7 @@ pub(super) struct Group<'m> {
     pub lead: &'m IncidentMember<'m>,
     pub commonality: Commonality,
     /// The problem from which the incident takes its ID.
-    pub founder: &'m Problem,
+    pub founder: &'m ProblemRecord,
     since: Mark,
     /// `None` while a member is open.
     until: Option<Mark>,
@@ -111,7 +111,7 @@ impl<'m> Group<'m> {
     }
 }
 
-fn older<'p>(a: &'p Problem, b: &'p Problem) -> &'p Problem {
+fn older<'p>(a: &'p ProblemRecord, b: &'p ProblemRecord) -> &'p ProblemRecord {
     std::cmp::min_by_key(a, b, |problem| (problem.since.index, &problem.id))
 }
 

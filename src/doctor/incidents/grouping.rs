@@ -114,7 +114,7 @@ fn by_place<'m>(groups: Vec<Group<'m>>) -> Vec<Group<'m>> {
             if lead.is_silence() {
                 return Some(PlaceKind::SilentNodes);
             }
-            return Some(PlaceKind::Nodes { check: &problem.check, sender });
+            return Some(PlaceKind::Nodes { check: problem.check.name(), sender });
         }
         // A job or a version that has worked nowhere explains its failures better than its nodes do.
         if !place.works_elsewhere && (problem.never_worked || lead.has_submission() || lead.has_own_story()) {

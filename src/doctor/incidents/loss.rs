@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::types::terms::{ProblemObject, ProblemSeverity};
 
 /// The worst sorts first.
@@ -31,11 +31,11 @@ pub(super) struct IncidentLoss {
 }
 
 impl LossLevel {
-    pub fn of(problem: &Problem) -> Self {
+    pub fn of(problem: &ProblemRecord) -> Self {
         match problem.severity {
             ProblemSeverity::Warning => LossLevel::Warning,
             ProblemSeverity::Error if problem.object_kind == ProblemObject::Servers => LossLevel::Quorum,
-            ProblemSeverity::Error if problem.check == Problem::WRONG_COUNT => LossLevel::WrongCount,
+            ProblemSeverity::Error if problem.is_wrong_count() => LossLevel::WrongCount,
             ProblemSeverity::Error if problem.never_worked => LossLevel::NeverWorked,
             ProblemSeverity::Error if problem.outage => LossLevel::Down,
             ProblemSeverity::Error => LossLevel::Degraded,
@@ -45,7 +45,7 @@ impl LossLevel {
 
 impl IncidentLoss {
     /// Returns `None` if no problem is open. A job with several problems counts once.
-    pub fn of<'p>(problems: impl Iterator<Item = &'p Problem>) -> Option<Self> {
+    pub fn of<'p>(problems: impl Iterator<Item = &'p ProblemRecord>) -> Option<Self> {
         let mut objects = BTreeMap::new();
         for problem in problems.filter(|problem| problem.open) {
             let own = (LossLevel::of(problem), Reverse(missing_allocations(problem)));
@@ -65,8 +65,8 @@ impl IncidentLoss {
 }
 
 /// A job that has no number to keep up, or whose allocations all run between two crashes, counts as lacking one.
-fn missing_allocations(problem: &Problem) -> i64 {
-    if problem.object_kind != ProblemObject::Job || problem.check == Problem::WRONG_COUNT {
+fn missing_allocations(problem: &ProblemRecord) -> i64 {
+    if problem.object_kind != ProblemObject::Job || problem.is_wrong_count() {
         return 0;
     }
     problem.working_count().map_or(0, |working_count| working_count.wanted.saturating_sub(working_count.running)).max(1)
@@ -76,12 +76,16 @@ fn missing_allocations(problem: &Problem) -> i64 {
 mod tests {
     use super::*;
     use crate::cluster::health::Mark;
+    use crate::doctor::checks::CheckId;
+    use crate::doctor::problems::check::ProblemCheck;
     use crate::fsm::table::RowKey;
 
     #[test]
     fn a_wrong_count_ranks_below_a_job_that_has_never_worked() {
-        let problem = |check| Problem::new(check, ProblemObject::Job, &RowKey::new("default", "web"), Mark::default());
-        let down = Problem { never_worked: true, outage: true, ..problem("crash_loop") };
-        assert!(LossLevel::of(&down) < LossLevel::of(&problem(Problem::WRONG_COUNT)));
+        let problem = |check: ProblemCheck| {
+            ProblemRecord::new(check, ProblemObject::Job, &RowKey::new("default", "web"), Mark::default())
+        };
+        let down = ProblemRecord { never_worked: true, outage: true, ..problem(CheckId::CrashLoop.into()) };
+        assert!(LossLevel::of(&down) < LossLevel::of(&problem(ProblemCheck::WrongCount)));
     }
 }

@@ -13,6 +13,7 @@ use crate::doctor::checks::{CheckFamily, CheckId, CheckRank, Silence};
 use crate::doctor::cluster::acts::{ActChange, CauseIdentity, ChangedObject};
 use crate::doctor::problems::facts::StageFacts;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::types::places::Place;
 use crate::doctor::types::shared_error::{ErrorSignature, SharedError};
 use crate::doctor::types::terms::ProblemObject;
@@ -27,7 +28,9 @@ pub(super) struct CauseKey(usize);
 
 /// A problem, with what the grouping asks about it again and again.
 pub(super) struct IncidentMember<'p> {
-    pub problem: &'p Problem,
+    pub problem: &'p ProblemRecord,
+    /// The rendered form of `problem`, for the words of an incident.
+    pub rendered: &'p Problem,
     /// The position in the list of all problems.
     pub position: usize,
     /// `None` for a wrong count, and for a check of a later release.
@@ -58,7 +61,8 @@ pub(super) fn of<'p>(problems: &'p [Problem]) -> Vec<IncidentMember<'p>> {
         |cause: &'p ProblemCause| acts.get(&cause.index).filter(|_| cause.act.is_none()).map_or(cause, |act| *act);
     let mut keys = HashMap::default();
     let mut members = Vec::with_capacity(problems.len());
-    for (position, problem) in problems.iter().enumerate() {
+    for (position, rendered) in problems.iter().enumerate() {
+        let problem = &rendered.record;
         let origin = origin_of(problem);
         let own = origin.map(in_full);
         let operation = own.and_then(|cause| operations.with_act(cause));
@@ -69,9 +73,10 @@ pub(super) fn of<'p>(problems: &'p [Problem]) -> Vec<IncidentMember<'p>> {
         let next_key = CauseKey(keys.len());
         let cause = identity.map(|identity| *keys.entry(identity).or_insert(next_key));
         let explanation = if origin.is_some_and(is_conclusive) { cause } else { None };
-        let check = CheckId::named(&problem.check);
+        let check = problem.check.id();
         members.push(IncidentMember {
             problem,
+            rendered,
             position,
             check,
             rank: rank(problem, check),
@@ -96,7 +101,7 @@ pub(super) fn of<'p>(problems: &'p [Problem]) -> Vec<IncidentMember<'p>> {
 
 /// Returns the cause of the leading symptom, unless that came after the problem had begun. An incident never begins
 /// before its cause, so such a problem stays with whatever caused its first symptom.
-fn origin_of(problem: &Problem) -> Option<&ProblemCause> {
+fn origin_of(problem: &ProblemRecord) -> Option<&ProblemCause> {
     let leading = problem.cause.as_ref()?;
     let first = problem.stage_facts().min_by_key(|stage| stage.since.index).map_or(Some(leading), StageFacts::cause);
     [leading].into_iter().chain(first).find(|cause| {
@@ -116,7 +121,7 @@ fn origin_of(problem: &Problem) -> Option<&ProblemCause> {
 }
 
 /// An outage keeps the rank of its fault when a failed deployment becomes its leading symptom.
-fn rank(problem: &Problem, check: Option<CheckId>) -> CheckRank {
+fn rank(problem: &ProblemRecord, check: Option<CheckId>) -> CheckRank {
     let stages = problem.stage_facts();
     let own = check.map_or(CheckRank::Fault, |check| check.info().rank);
     stages.map(|stage| stage.symptom.check().info().rank).fold(own, CheckRank::min)

@@ -22,9 +22,10 @@ use foldhash::HashMap;
 
 use crate::cluster::health::Mark;
 use crate::doctor::causes::cause::ProblemCause;
-use crate::doctor::checks::{CheckId, CheckRank};
+use crate::doctor::checks::CheckRank;
 use crate::doctor::problems::identity::short_hash;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::types::terms::{ProblemObject, ProblemSeverity};
 use loss::LossLevel;
 use members::IncidentMember;
@@ -64,12 +65,12 @@ pub struct Incident<'p> {
 }
 
 /// The ID of an incident whose first problem is `founder`.
-pub(super) fn incident_id(founder: &Problem) -> String {
+pub(super) fn incident_id(founder: &ProblemRecord) -> String {
     short_hash(&["incident", &founder.id])
 }
 
 /// The problem that says most about an incident sorts first: that of a node before those of its jobs.
-fn prominence(problem: &Problem) -> impl Ord + use<'_> {
+fn prominence(problem: &ProblemRecord) -> impl Ord + use<'_> {
     let is_passed_on =
         problem.cause.as_ref().is_some_and(|cause| cause.through.is_some()) || problem.links.clues.needs.is_some();
     let kind = match problem.object_kind {
@@ -77,7 +78,7 @@ fn prominence(problem: &Problem) -> impl Ord + use<'_> {
         ProblemObject::Service => 2,
         _ => 0,
     };
-    let rank = match CheckId::named(&problem.check) {
+    let rank = match problem.check.id() {
         Some(check) if !problem.is_early_check_failure() => check.info().rank,
         _ => CheckRank::Fault,
     };
@@ -88,7 +89,7 @@ fn prominence(problem: &Problem) -> impl Ord + use<'_> {
 /// Identifies the job, node or other object of a problem.
 type ObjectKey<'p> = (ProblemObject, Option<&'p str>, &'p str);
 
-fn object_of(problem: &Problem) -> ObjectKey<'_> {
+fn object_of(problem: &ProblemRecord) -> ObjectKey<'_> {
     (problem.object_kind, problem.namespace.as_deref(), &problem.object)
 }
 
@@ -98,7 +99,7 @@ fn count_objects(members: &[&IncidentMember<'_>]) -> usize {
 
 /// Whether a problem that begins after this one has ended can still join its incident. That takes a proven cause or an
 /// operation, and must happen within [`DECISION_MEMORY`](crate::cluster::health::thresholds::DECISION_MEMORY).
-pub(super) fn can_be_continued(problem: &Problem) -> bool {
+pub(super) fn can_be_continued(problem: &ProblemRecord) -> bool {
     problem.cause.as_ref().is_some_and(|cause| cause.is_proven() || cause.operation.is_some())
 }
 
@@ -128,7 +129,7 @@ pub(super) fn find(problems: &mut [Problem]) -> Vec<IncidentSummary> {
         }
     }
     problems.sort_by_cached_key(|problem| {
-        let urgency = problem.open.then(|| (LossLevel::of(problem), ranks.get(&problem.incident).copied()));
+        let urgency = problem.open.then(|| (LossLevel::of(&problem.record), ranks.get(&problem.incident).copied()));
         (!problem.open, urgency, problem.since.index, problem.object_name(), problem.check.clone())
     });
     found.into_iter().map(|(incident, _)| incident).collect()

@@ -11,6 +11,7 @@ use crate::cluster::health::thresholds::ROLLOUT_PAUSE;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::cluster::acts::{ActChange, CauseIdentity};
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::types::Index;
 
 /// An act is compared with at most this many operations that began before it.
@@ -33,7 +34,7 @@ pub(super) struct KnownOperations<'p> {
 
 impl<'p> KnownOperations<'p> {
     pub fn of(problems: &'p [Problem]) -> Self {
-        let caused = || problems.iter().filter_map(|problem| Some((problem, problem.cause.as_ref()?)));
+        let caused = || problems.iter().filter_map(|problem| Some((&problem.record, problem.record.cause.as_ref()?)));
         let size = |operation: &Operation| (operation.objects, operation.last.index, operation.sender.is_some());
         let mut largest = BTreeMap::new();
         for operation in caused().filter_map(|(_, cause)| cause.operation.as_ref()) {
@@ -61,7 +62,7 @@ impl<'p> KnownOperations<'p> {
     }
 }
 
-fn is_part_of(problem: &Problem, cause: &ProblemCause, operation: &Operation) -> bool {
+fn is_part_of(problem: &ProblemRecord, cause: &ProblemCause, operation: &Operation) -> bool {
     let Some(act) = cause.act.as_ref().filter(|_| cause.index <= operation.last.index) else { return false };
     let sender = operation.sender.as_ref();
     let has_sender = cause.by.is_some() == sender.is_some()

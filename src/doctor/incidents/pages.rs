@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, HashSet};
 
 use super::group::Group;
 use super::summary::IncidentSummary;
-use crate::doctor::checks::{CheckFamily, CheckId};
+use crate::doctor::checks::CheckFamily;
 use crate::doctor::problems::identity::short_hash;
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::types::terms::ProblemObject;
 
 /// The ID of a page that is named after this object.
@@ -17,7 +17,7 @@ pub(crate) fn page_id(kind: ProblemObject, namespace: &str, object: &str) -> Str
     short_hash(&["page", kind.name(), namespace, object])
 }
 
-impl Problem {
+impl ProblemRecord {
     /// The ID of a page that is named after the problem's object.
     pub(crate) fn page_id(&self) -> String {
         page_id(self.object_kind, self.namespace.as_deref().unwrap_or_default(), &self.object)
@@ -26,10 +26,10 @@ impl Problem {
     /// Identifies what is wrong with which object. With more or less evidence, different checks describe one fault, so
     /// those checks have the same ID here.
     pub(crate) fn error_id(&self) -> String {
-        let fault = match CheckId::named(&self.check).map(CheckId::info) {
+        let fault = match self.check.info() {
             Some(check) if matches!(check.family, CheckFamily::Heartbeats(_)) => "heartbeats",
             Some(check) if check.is_about_work() => "allocations",
-            _ => &self.check,
+            _ => self.check.name(),
         };
         short_hash(&[&self.page_id(), fault])
     }

@@ -76,7 +76,7 @@ impl IncidentSummary {
 
     /// `problems` are those of its own that are listed.
     pub fn with<'p>(&'p self, mut problems: Vec<&'p Problem>) -> Incident<'p> {
-        problems.sort_by_cached_key(|problem| prominence(problem));
+        problems.sort_by_cached_key(|problem| prominence(&problem.record));
         let is_whole = problems.iter().filter(|problem| problem.open == self.open).count() == self.problems;
         Incident {
             cause: self.cause.as_ref(),

@@ -21,8 +21,10 @@ use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::CheckFamily;
 use crate::doctor::cluster::acts::CauseIdentity;
 use crate::doctor::cluster::acts::ChangedObject;
+use crate::doctor::problems::check::ProblemCheck;
 use crate::doctor::problems::headline::fits_headline;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::types::name_list::NameList;
 use crate::doctor::types::terms::ProblemObject;
 use crate::doctor::types::wording::Audience;
@@ -42,15 +44,15 @@ pub(super) struct Story<'a> {
 #[derive(Default)]
 pub(super) struct ClusterProblems<'p> {
     /// How many problems of each check are open.
-    open_checks: HashMap<&'p str, usize>,
+    open_checks: HashMap<&'p ProblemCheck, usize>,
     /// The problems in which each act is the proven cause of a stage.
-    hit_by: HashMap<CauseIdentity, Vec<&'p Problem>>,
+    hit_by: HashMap<CauseIdentity, Vec<&'p ProblemRecord>>,
 }
 
 impl<'p> ClusterProblems<'p> {
     pub fn new(problems: &'p [Problem]) -> Self {
         let mut all = ClusterProblems::default();
-        for problem in problems {
+        for Problem { record: problem, .. } in problems {
             if problem.open {
                 *all.open_checks.entry(&problem.check).or_default() += 1;
             }
@@ -144,7 +146,7 @@ impl<'a> Story<'a> {
         let others = AffectedJobs::of(&others.into_iter().collect::<Vec<_>>());
         let noun = if lead.is_job() { "other job" } else { "job" };
         let harm_to_others = after_semicolon(others.words(|count| counted(count, noun), self.tense()).as_deref());
-        let text = lead.problem.text.clone() + &harm_to_others;
+        let text = lead.rendered.text.clone() + &harm_to_others;
         let headline = headline_of(lead) + &harm_to_others;
         let quoted = Some(lead.problem.id.clone());
         let names = harm::names(self.current);
@@ -174,7 +176,7 @@ impl<'a> Story<'a> {
         let place = place.map(|place| self.place(&place, first).whole);
         let notes: Vec<_> = place.into_iter().chain(self.earlier(first.problem.object_kind)).collect();
         let reason = (!notes.is_empty()).then(|| notes.join("; "));
-        let text = first.problem.text.clone() + &after_semicolon(reason.as_deref());
+        let text = first.rendered.text.clone() + &after_semicolon(reason.as_deref());
         let quoted = Some(first.problem.id.clone());
         IncidentWords { text, quoted, headline: headline_of(first), reason, ..IncidentWords::default() }
     }
@@ -367,8 +369,8 @@ impl<'a> Story<'a> {
 
     /// Whether all leading nodes have an open problem like `example`, and no other node has.
     fn has_every_such_problem(&self, example: &IncidentMember<'_>) -> bool {
-        let check = &*example.problem.check;
-        let alike = self.current.iter().filter(|member| member.problem.open && member.problem.check == check).count();
+        let check = &example.problem.check;
+        let alike = self.current.iter().filter(|member| member.problem.open && member.problem.check == *check).count();
         alike == count_objects(&self.group.leads) && self.cluster.open_checks.get(check) == Some(&alike)
     }
 }
@@ -376,14 +378,14 @@ impl<'a> Story<'a> {
 /// Returns a clause for the jobs that an incident's cause has hit, and whose tasks then failed for an unknown reason.
 fn unexplained_failures(jobs: &[&IncidentMember<'_>]) -> Option<String> {
     let unexplained = jobs.iter().filter(|job| {
-        harm::fails(job) && job.problem.attributions().first().is_some_and(|main| main.is_unexplained_stage())
+        harm::fails(job) && job.rendered.attributions().first().is_some_and(|main| main.is_unexplained_stage())
     });
     let names = NameList::of(unexplained.map(|job| job.problem.object_name()));
     (!names.is_empty()).then(|| format!("it is unknown why the tasks of {names} failed"))
 }
 
 fn headline_of(member: &IncidentMember<'_>) -> String {
-    member.problem.account(Audience::Person { today: None, cites_entries: true }).headline.to_string()
+    member.rendered.account(Audience::Person { today: None, cites_entries: true }).headline.to_string()
 }
 
 fn after_semicolon(clause: Option<&str>) -> String {

@@ -1,12 +1,14 @@
 //! For how long a problem has had the count in its headline. Readers take the problem's period for that time, so a
 //! count that has held for less says so.
 
-use super::problem::{Problem, SECOND, seconds_in_words};
+use super::problem::Problem;
+use super::record::ProblemRecord;
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::FIRST_ATTEMPT;
 use crate::cluster::health::timeline::{OutageMeasure, WorkingCount};
 use crate::cluster::words::time_span;
-use crate::doctor::checks::{CheckFamily, CheckId};
+use crate::doctor::checks::CheckFamily;
+use crate::doctor::types::period::{Length, Period, SECOND};
 use crate::doctor::types::wording::Wording;
 
 /// A start that fails at once becomes a problem some seconds after the job began to lack the allocation.
@@ -14,12 +16,14 @@ fn is_clearly_shorter(nanos: i64, than: i64) -> bool {
     than.saturating_sub(nanos) / SECOND > FIRST_ATTEMPT.as_secs()
 }
 
-impl Problem {
+impl ProblemRecord {
     /// Returns the measure of one group, or that of the whole job for `None`.
     pub(crate) fn lowest(&self, group: Option<&str>) -> Option<OutageMeasure> {
         self.links.lowest.as_ref()?.part(group)
     }
+}
 
+impl Problem {
     fn nanos(&self) -> Option<i64> {
         Some(self.seconds?.saturating_mul(SECOND))
     }
@@ -32,12 +36,17 @@ impl Problem {
     /// Returns the length of an open problem that has had this count from its start.
     pub(super) fn unbroken_time_at(&self, working_count: &WorkingCount) -> Option<String> {
         let start = self.lowest(None)?.start_of_count(working_count.capacity())?;
-        let seconds = self.seconds?;
-        // A lower bound of a few seconds would make a long outage look short.
-        let (shortest, bound) = if self.since.or_earlier { (60, "at least ") } else { (1, "") };
-        let is_from_start = !is_clearly_shorter(self.measured_until()?.since(start)?, self.nanos()?);
-        (self.open && working_count.group.is_none() && seconds >= shortest && is_from_start)
-            .then(|| format!("{bound}{}", seconds_in_words(seconds)))
+        let end = self.measured_until()?;
+        let is_from_start = !is_clearly_shorter(end.since(start)?, self.nanos()?);
+        if !self.open || working_count.group.is_some() || !is_from_start {
+            return None;
+        }
+        match Period::new(self.since, None, end).length() {
+            length @ Length::Exact(SECOND..) => Some(length.to_string()),
+            // A lower bound of a few seconds would make a long outage look short.
+            length @ Length::AtLeast(nanos) if nanos >= 60 * SECOND => Some(length.to_string()),
+            _ => None,
+        }
     }
 
     /// Returns `since 12:32:31` or `for 12 s`, if the count has held for only a part of the problem.
@@ -69,12 +78,13 @@ impl Problem {
         if !is_clearly_shorter(most, whole) || time_span(most) == time_span(whole) {
             return None;
         }
-        match measure.nanos_by(end) {
-            ..SECOND if measure.is_partial => None,
-            least if measure.is_partial => Some(format!("for at least {}", time_span(least))),
-            least if time_span(least) == time_span(most) => Some(format!("for {}", self.measured_time(least))),
-            least => Some(format!("for {} to {}", time_span(least), time_span(most))),
-        }
+        let length = match measure.nanos_by(end) {
+            ..SECOND if measure.is_partial => return None,
+            least if measure.is_partial => Length::AtLeast(least),
+            least if time_span(least) == time_span(most) => self.measured_time(least),
+            least => Length::Between { least, most },
+        };
+        Some(format!("for {length}"))
     }
 
     /// Returns true if the timeline may have counted an allocation that did no work, so that its times are lower bounds.
@@ -83,9 +93,8 @@ impl Problem {
         self.stage_facts().any(|stage| stage.symptom.check().info().hides_downtime)
     }
 
-    fn measured_time(&self, nanos: i64) -> String {
-        let bound = if self.may_overcount() && nanos >= SECOND { "at least " } else { "" };
-        format!("{bound}{}", time_span(nanos))
+    fn measured_time(&self, nanos: i64) -> Length {
+        Length::measured(nanos, self.may_overcount() && nanos >= SECOND)
     }
 
     /// Returns true if an open crash loop has only just risen to this count, so that nothing shows that it will last.
@@ -94,7 +103,7 @@ impl Problem {
             return false;
         };
         self.open
-            && CheckId::named(&self.check).is_some_and(|check| check.info().family == CheckFamily::CrashLoop)
+            && self.record.check.is_of(CheckFamily::CrashLoop)
             && measure.capacity.working < working_count.running
             && measure.start_of_count(working_count.capacity()).is_some_and(|start| now.is_within(FIRST_ATTEMPT, start))
     }
@@ -122,9 +131,9 @@ impl Problem {
         let end = self.until?;
         let groups = &self.links.lowest.as_ref()?.groups;
         let (name, longest) = groups.iter().max_by_key(|(_, measure)| measure.downtime_by(end))?;
-        let bound = if longest.is_partial { "at least " } else { "" };
+        let downtime = Length::measured(longest.downtime_by(end), longest.is_partial);
         is_clearly_shorter(self.lowest(working_count.group.as_deref())?.nanos_by(end), longest.downtime_by(end))
-            .then(|| format!("; group {name} was down for {bound}{}", time_span(longest.downtime_by(end))))
+            .then(|| format!("; group {name} was down for {downtime}"))
     }
 
     /// A problem that has ended is known by its worst moment, which must not stand for the time that is unknown.

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::facts::StageFacts;
 use super::identity::short_hash;
-use super::problem::Problem;
+use super::record::ProblemRecord;
 use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::job_name;
 
@@ -68,7 +68,7 @@ impl Dependency {
     }
 }
 
-impl Problem {
+impl ProblemRecord {
     /// Returns the jobs behind a problem of a plugin or a service. The answer about each of them includes the problem.
     pub(crate) fn providing_jobs(&self) -> &[JobKey] {
         let is_ended_warning = !self.open && self.severity != ProblemSeverity::Error;

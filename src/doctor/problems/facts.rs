@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::problem::{Problem, ProblemStage};
-use super::reasoning::Exposure;
+use super::record::ProblemRecord;
 use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::health::Mark;
 use crate::cluster::health::runs::FailedTaskFacts;
@@ -116,13 +116,13 @@ impl ProblemFacts {
     }
 
     /// Returns true if any stage has the act as a suspect.
-    fn suspects(&self, act: &KnownAct) -> bool {
+    pub(super) fn suspects(&self, act: &KnownAct) -> bool {
         self.stages
             .iter()
             .any(|stage| stage.explanation.candidates().iter().any(|one| one.is_suspect() && one.act.is_same(act)))
     }
 
-    fn next_attempt(&self) -> Option<Timestamp> {
+    pub(super) fn next_attempt(&self) -> Option<Timestamp> {
         let current = self.stages.iter().filter(|stage| stage.until.is_none() && !self.is_collected);
         current.filter_map(|stage| stage.symptom.scope()?.next_attempt).min()
     }
@@ -132,7 +132,7 @@ impl ProblemFacts {
         scope.map(|scope| scope.words(stage.wording(audience))).unwrap_or_default()
     }
 
-    fn stage_words(&self, stage: &StageFacts, audience: Audience) -> String {
+    pub(super) fn stage_words(&self, stage: &StageFacts, audience: Audience) -> String {
         stage.symptom.phrase(stage.wording(audience)).words() + &self.scope_words(stage, audience)
     }
 
@@ -218,7 +218,7 @@ impl ProblemFacts {
     }
 }
 
-impl Problem {
+impl ProblemRecord {
     /// The facts of each stage. A wrong count has none, and neither has a problem that an older release stored.
     pub(crate) fn stage_facts(&self) -> impl Iterator<Item = &StageFacts> {
         self.links.facts.as_ref().map(|facts| facts.stages.iter()).unwrap_or_default()
@@ -229,16 +229,9 @@ impl Problem {
         self.stage_facts().any(|stage| stage.symptom.is_early_check_failure())
     }
 
-    /// Returns the stages without the vague ones, such as the first failure of a crash loop, unless those lead.
-    pub(crate) fn informative_stages(&self) -> impl Iterator<Item = &ProblemStage> {
-        self.stages.iter().filter(|stage| {
-            stage.check == self.check || CheckId::named(&stage.check).is_none_or(|check| !check.info().is_vague)
-        })
-    }
-
     /// Returns true if another problem of the same object has the same symptom for all of this one's time.
-    pub(crate) fn is_covered_by(&self, other: &Problem) -> bool {
-        let end = |problem: &Problem| problem.until.map_or(Index(u64::MAX), |until| until.index);
+    pub(crate) fn is_covered_by(&self, other: &ProblemRecord) -> bool {
+        let end = |problem: &ProblemRecord| problem.until.map_or(Index(u64::MAX), |until| until.index);
         let is_alike =
             (self.check == other.check && other.since.index < self.since.index) || self.is_restated_by(other);
         is_alike
@@ -248,7 +241,7 @@ impl Problem {
     }
 
     /// Returns true if this is the problem of a run that was retried until its parent's problem took over its failure.
-    pub(crate) fn is_continued_by(&self, parent: &Problem) -> bool {
+    pub(crate) fn is_continued_by(&self, parent: &ProblemRecord) -> bool {
         let Some(until) = self.until else { return false };
         let [own, of_parent] = [self, parent].map(|one| one.stage_facts().find_map(|stage| stage.symptom.failure()));
         let errors = self.links.clues.error.as_ref().zip(parent.links.clues.error.as_ref());
@@ -264,10 +257,8 @@ impl Problem {
         self.is_outage() && self.until.is_some_and(|end| !end.or_earlier) && self.ending.is_none()
     }
 
-    fn is_restated_by(&self, other: &Problem) -> bool {
-        CheckId::named(&self.check)
-            .and_then(|check| check.info().covered_by)
-            .is_some_and(|check| other.check == check.name())
+    fn is_restated_by(&self, other: &ProblemRecord) -> bool {
+        self.check.id().and_then(|check| check.info().covered_by).is_some_and(|check| other.check == check)
     }
 
     /// Returns the facts of the problem. Those of an older release's problem are made from its sentence.
@@ -275,55 +266,28 @@ impl Problem {
         self.links.facts.clone().or_else(|| ProblemFacts::of_sentence(self).map(Arc::new))
     }
 
-    /// Returns `text` with its times in the reader's zone.
-    pub(crate) fn local_text(&self) -> String {
+    /// Returns the sentence that describes the problem, with its times in UTC.
+    pub(crate) fn text(&self) -> String {
+        self.text_for(Audience::Program)
+    }
+
+    fn text_for(&self, audience: Audience) -> String {
         match &self.links.facts {
-            Some(facts) => facts.subject.clone() + &facts.predicate(self.open, Audience::Page),
-            None => self.text.clone(),
+            Some(facts) => facts.subject.clone() + &facts.predicate(self.open, audience),
+            None => self.sentence.clone(),
         }
     }
 
-    /// Makes the problem's sentences from its facts. A problem that an older release stored keeps its text.
-    pub(crate) fn worded(mut self) -> Self {
-        self.word();
-        self
+    /// Returns the sentence with its times in the reader's zone.
+    pub(crate) fn local_text(&self) -> String {
+        self.text_for(Audience::Page)
     }
+}
 
-    pub(super) fn word(&mut self) {
-        if let Some(facts) = &self.links.facts {
-            self.text = facts.subject.clone() + &facts.predicate(self.open, Audience::Program);
-            self.next_attempt = if self.open { facts.next_attempt() } else { None };
-            self.stages = facts
-                .stages
-                .iter()
-                .map(|stage| ProblemStage {
-                    check: stage.symptom.check().name().to_owned(),
-                    since: stage.since,
-                    until: stage.until,
-                    text: format!("{} {}", facts.subject, facts.stage_words(stage, Audience::Program)),
-                    cause: stage.cause().cloned(),
-                    candidates: Vec::new(),
-                })
-                .collect();
-            self.exposed_by = facts
-                .stages
-                .iter()
-                .find_map(|stage| stage.explanation.exposure())
-                .filter(|act| !facts.suspects(act))
-                .map(Exposure::of);
-            let setting = facts
-                .described_stages()
-                .filter_map(|stage| stage.details.setting.as_ref())
-                .min_by_key(|one| one.rank());
-            self.setting = setting.map(|one| Box::new(WordedSetting { text: one.words(), setting: one.clone() }));
-            self.room = facts.described_stages().find_map(|stage| stage.explanation.room.clone()).map(Box::new);
-            self.placement.clear();
-            for stage in facts.described_stages() {
-                if let Some(symptom) = stage.symptom.as_unplaceable() {
-                    self.placement.extend(symptom.obstacles.placements(!symptom.runs_nowhere));
-                }
-            }
-        }
+impl Problem {
+    /// Returns the stages without the vague ones, such as the first failure of a crash loop, unless those lead.
+    pub(crate) fn informative_stages(&self) -> impl Iterator<Item = &ProblemStage> {
+        self.stages.iter().filter(|stage| self.record.check == stage.check_id || !stage.check_id.info().is_vague)
     }
 }
 

@@ -1,6 +1,6 @@
 //! How badly a problem has hit its job. Every headline and every count of jobs follows from this value.
 
-use super::problem::Problem;
+use super::record::ProblemRecord;
 use crate::cluster::health::timeline::{ServiceState, WorkingCount};
 
 /// The harm is that of now for an open problem, and that of its worst moment for one that has ended. The worst is first.
@@ -14,7 +14,7 @@ pub(crate) enum JobHarm {
     Unknown,
 }
 
-impl Problem {
+impl ProblemRecord {
     pub(crate) fn working_count(&self) -> Option<&WorkingCount> {
         self.links.facts.as_ref()?.working_count.as_ref()
     }

@@ -79,7 +79,7 @@ impl Problem {
             account.reason = Some(start + self.count_explanation.trim_end_matches('.'));
         }
         // The mark keeps an ended problem that is worded in the present tense from reading as open.
-        if !self.open && !self.links.is_in_past_tense && self.check != Problem::WRONG_COUNT {
+        if !self.open && !self.links.is_in_past_tense && !self.record.is_wrong_count() {
             account.headline.subject.insert_str(0, "[resolved] ");
         }
         account

@@ -4,8 +4,6 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::problem::Problem;
-
 /// Ledgers store this type. It displays with its command between backticks.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ProblemHint {
@@ -48,23 +46,5 @@ impl fmt::Display for ProblemHint {
             write!(f, "`{command}`")?;
         }
         f.write_str(&self.after)
-    }
-}
-
-impl Problem {
-    /// An older ledger has only the text of each hint.
-    pub(crate) fn hint_values(&self) -> Vec<ProblemHint> {
-        if self.links.hints.is_empty() {
-            return self.hints.iter().map(ProblemHint::plain).collect();
-        }
-        self.links.hints.clone()
-    }
-
-    /// Changes the hints, and prints them again.
-    pub(crate) fn edit_hints(&mut self, edit: impl FnOnce(&mut Vec<ProblemHint>)) {
-        let mut hints = self.hint_values();
-        edit(&mut hints);
-        self.hints = hints.iter().map(ToString::to_string).collect();
-        self.links.hints = hints;
     }
 }

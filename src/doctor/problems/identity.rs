@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::facts::ProblemFacts;
-use super::problem::Problem;
+use super::record::ProblemRecord;
 use crate::cluster::health::timeline::JobMeasure;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::explanation::CauseExplanation;
@@ -36,20 +36,20 @@ pub(crate) enum ProblemTopic {
     Check(CheckId),
 }
 
-impl Problem {
+impl ProblemRecord {
     /// Whether the problem is about a job's own allocations.
     pub(crate) fn is_outage(&self) -> bool {
         match &self.links.facts {
             Some(facts) => facts.is_outage,
             None => {
                 self.evidence.jobs.is_empty()
-                    && CheckId::named(&self.check).is_some_and(|check| check.info().role.is_about_allocations())
+                    && self.check.info().is_some_and(|check| check.role.is_about_allocations())
             }
         }
     }
 
     pub(crate) fn topic(&self) -> &str {
-        if self.is_outage() { OUTAGE } else { &self.check }
+        if self.is_outage() { OUTAGE } else { self.check.name() }
     }
 
     /// The namespace and the name under which the problem is listed.
@@ -58,15 +58,15 @@ impl Problem {
     }
 
     /// Whether the problem has, or has had, the symptom of this check.
-    fn has_stage(&self, check: &str) -> bool {
-        self.stage_facts().any(|stage| stage.symptom.check().name() == check)
+    fn has_stage(&self, check: CheckId) -> bool {
+        self.stage_facts().any(|stage| stage.symptom.check() == check)
     }
 
     /// The checks that an older ledger can have for a problem with this topic.
     pub(crate) fn checks_of_topic(&self) -> Vec<&str> {
-        let is_of_outage = |check: &&CheckId| check.info().role.is_about_allocations() || self.has_stage(check.name());
+        let is_of_outage = |check: &&CheckId| check.info().role.is_about_allocations() || self.has_stage(**check);
         let of_outages = CheckId::ALL.iter().filter(is_of_outage);
-        if self.topic() == OUTAGE { of_outages.map(|check| check.name()).collect() } else { vec![&self.check] }
+        if self.is_outage() { of_outages.map(|check| check.name()).collect() } else { vec![self.check.name()] }
     }
 
     pub(crate) fn key(&self) -> ProblemKey {
@@ -80,7 +80,7 @@ impl Problem {
 
     /// The ID follows from the start, so it is the same on every server that shows the start.
     pub(crate) fn own_id(&self) -> String {
-        let topic = match &*self.check {
+        let topic = match self.check.name() {
             _ if self.links.facts.is_some() => self.topic(),
             // Ledgers of schema 9 store no IDs, and their problems must keep those that were printed for them.
             "crash_loop" => "task_failed",
@@ -104,21 +104,20 @@ impl Problem {
 
     /// Returns true if the problem says that allocations are missing, but not why.
     pub(crate) fn lacks_reason(&self) -> bool {
-        self.cause.is_none()
-            && CheckId::named(&self.check).is_some_and(|check| check.info().role == CheckRole::LastResort)
+        self.cause.is_none() && self.check.info().is_some_and(|check| check.role == CheckRole::LastResort)
     }
 
     /// Returns the candidates behind the problem's cause, or only that cause if no stage has them.
     fn explanation(&self) -> Arc<CauseExplanation> {
         let mut stages = self.stage_facts().filter(|stage| stage.cause() == self.cause.as_ref());
-        let leading = stages.find(|stage| self.cause.is_some() || stage.symptom.check().name() == self.check);
+        let leading = stages.find(|stage| self.cause.is_some() || self.check == stage.symptom.check());
         leading
             .map_or_else(|| Arc::new(CauseExplanation::stored(self.cause.clone())), |stage| stage.explanation.clone())
     }
 
     /// Keeps the problem's ID and start, and takes all else from what a later replay says of it.
-    pub(crate) fn continued(&self, later: &Problem) -> Problem {
-        if self.check == Problem::WRONG_COUNT {
+    pub(crate) fn continued(&self, later: &ProblemRecord) -> ProblemRecord {
+        if self.is_wrong_count() {
             return super::wrong_count::continued(self, later);
         }
         let handover = CauseHandover {
@@ -132,7 +131,7 @@ impl Problem {
         let chosen = handover.choose();
         let cause = chosen.cause().cloned();
         let outside_log = later.outside_log.filter(|_| cause.is_none());
-        let mut problem = Problem { since: self.since, cause, outside_log, id: self.id.clone(), ..later.clone() };
+        let mut problem = ProblemRecord { since: self.since, cause, outside_log, id: self.id.clone(), ..later.clone() };
         problem.links.lowest = JobMeasure::continued(self.links.lowest.as_ref(), later.links.lowest.clone());
         // The next handover needs the candidates behind a cause that this replay could not see.
         if problem.cause != later.cause
@@ -153,26 +152,31 @@ impl ProblemCause {
 }
 
 /// Gives each problem an ID of its own. Of several descriptions of one problem, the last stands for all.
-pub(crate) fn assign_ids(problems: &mut Vec<Problem>) {
+pub(crate) fn assign_ids(problems: &mut Vec<ProblemRecord>) {
     drop_stored_preludes(problems);
     for problem in problems.iter_mut().filter(|problem| problem.id.is_empty()) {
         problem.id = problem.own_id();
     }
     problems.sort_by_cached_key(|problem| {
-        (!problem.open, Reverse(problem.until.map(|until| until.index)), problem.since.index, problem.check.clone())
+        (
+            !problem.open,
+            Reverse(problem.until.map(|until| until.index)),
+            problem.since.index,
+            problem.check.name().to_owned(),
+        )
     });
     let mut taken = HashSet::new();
     problems.retain_mut(|problem| {
         if problem.open && taken.contains(&problem.id) {
-            problem.id = short_hash(&[&problem.id, &problem.check]);
+            problem.id = short_hash(&[&problem.id, problem.check.name()]);
         }
         taken.insert(problem.id.clone())
     });
 }
 
 /// Ledgers before schema 11 store the first failure of a crash loop as a problem of its own, which was never listed.
-fn drop_stored_preludes(problems: &mut Vec<Problem>) {
-    let is_vague = |problem: &Problem| CheckId::named(&problem.check).is_some_and(|check| check.info().is_vague);
+fn drop_stored_preludes(problems: &mut Vec<ProblemRecord>) {
+    let is_vague = |problem: &ProblemRecord| problem.check.info().is_some_and(|check| check.is_vague);
     let mut starts: HashMap<JobKey, BTreeSet<Index>> = HashMap::new();
     for problem in problems.iter().filter(|problem| !is_vague(problem)) {
         starts.entry(problem.object_key()).or_default().insert(problem.since.index);
@@ -196,7 +200,7 @@ mod tests {
 
     use super::*;
 
-    fn problem(cause: Value, links: Value) -> Problem {
+    fn problem(cause: Value, links: Value) -> ProblemRecord {
         let problem = json!({
             "check": "unplaceable", "severity": "error", "open": true, "namespace": "default", "object": "web",
             "object_kind": "job", "since": {"index": 100, "time": null}, "until": null, "seconds": null, "outage": true,

@@ -5,22 +5,22 @@
 
 use std::sync::Arc;
 
-use super::problem::Problem;
+use super::record::ProblemRecord;
 use crate::cluster::health::Mark;
 use crate::cluster::health::parent_runs::RunCountCertainty;
 
-use crate::doctor::checks::{CheckId, CheckRole, Ending, EndingSign, FailedRunCount, UnseenSymptom};
+use crate::doctor::checks::{CheckRole, Ending, EndingSign, FailedRunCount, UnseenSymptom};
 use crate::doctor::severity::{self, ProblemHistory};
 use crate::doctor::types::terms::ProblemSeverity;
 use crate::types::Index;
 
-impl Problem {
+impl ProblemRecord {
     /// Returns what shows the end of an open problem in the account of a replay that never saw it. Time can end it too.
     pub(crate) fn ending_signs(&self) -> Vec<EndingSign> {
         use EndingSign::{
             AnyState, Gap, JobStarted, JobStopped, JobWorks, NewBatchVersion, NoProblemAfterGap, Restore,
         };
-        let Some(check) = CheckId::named(&self.check) else { return vec![AnyState] };
+        let Some(check) = self.check.id() else { return vec![AnyState] };
         if self.job_collected().is_some() {
             return vec![JobStarted];
         }
@@ -57,7 +57,6 @@ impl Problem {
         if let Some(facts) = self.links.facts.as_mut().map(Arc::make_mut) {
             facts.is_collected = true;
             facts.job_collected = Some(at);
-            self.word();
         }
     }
 
@@ -74,11 +73,11 @@ impl Problem {
     }
 
     /// Continues the problem with the account of a later replay, and keeps the bad news which that replay lacks.
-    pub(crate) fn joined(&self, later: &Problem) -> Problem {
+    pub(crate) fn joined(&self, later: &ProblemRecord) -> ProblemRecord {
         let mut whole = self.continued(later);
         // Garbage collection can leave a later replay nothing but the shortfall itself.
         if later.lacks_reason() && !self.lacks_reason() {
-            whole = Problem { open: later.open, until: later.until, ..self.clone() };
+            whole = ProblemRecord { open: later.open, until: later.until, ..self.clone() };
             whole.links.closed = later.links.closed;
         }
         whole.severity = severity::of_problem(later.severity, self.history_with(later));
@@ -88,8 +87,8 @@ impl Problem {
         whole
     }
 
-    fn history_with(&self, later: &Problem) -> ProblemHistory {
-        let is_series = CheckId::named(&later.check).is_some_and(|check| check.info().is_series);
+    fn history_with(&self, later: &ProblemRecord) -> ProblemHistory {
+        let is_series = later.check.info().is_some_and(|check| check.is_series);
         ProblemHistory {
             // A problem without facts is a wrong count, or was judged by the rules of an older release.
             has_paged: self.severity == ProblemSeverity::Error && self.links.facts.is_some(),
@@ -100,7 +99,7 @@ impl Problem {
 
     /// Adds the failed runs of an earlier problem. This problem must not have counted any of them. `has_gap` is true if
     /// unknown runs can lie between the two.
-    pub(crate) fn add_failed_runs_of(&mut self, earlier: &Problem, has_gap: bool) {
+    pub(crate) fn add_failed_runs_of(&mut self, earlier: &ProblemRecord, has_gap: bool) {
         let Some((first, rest)) = earlier.failed_runs().zip(self.failed_runs()) else { return };
         let has_gap = has_gap || rest.certainty == RunCountCertainty::WithGaps;
         let certainty = if has_gap { RunCountCertainty::WithGaps } else { first.certainty };
@@ -108,7 +107,7 @@ impl Problem {
     }
 
     /// Returns the larger of two counts that can have runs in common.
-    fn failed_runs_with(&self, later: &Problem) -> Option<FailedRunCount> {
+    fn failed_runs_with(&self, later: &ProblemRecord) -> Option<FailedRunCount> {
         let (first, rest) = self.failed_runs().zip(later.failed_runs())?;
         if first.count > rest.count {
             // The earlier count lacks the runs that only the later replay saw.
@@ -129,7 +128,6 @@ impl Problem {
             && let Some(stage) = Arc::make_mut(facts).stages.first_mut()
         {
             stage.symptom.set_failed_runs(failed);
-            self.word();
         }
     }
 }

@@ -1,5 +1,7 @@
-//! A problem as a result: its facts, its ID and its sentences, as outputs and ledgers have them.
+//! A problem as a result. `record.rs` has what is known of it, `problem.rs` has the form that outputs get, and
+//! `stored.rs` has the form that ledgers keep.
 
+pub mod check;
 pub mod count_times;
 pub mod dependencies;
 pub mod ending;
@@ -16,9 +18,12 @@ pub mod operations;
 pub mod output;
 pub mod problem;
 pub mod reasoning;
+pub mod record;
+mod rendering;
 pub mod repair;
 pub mod review;
 pub mod running_counts;
 #[cfg(test)]
 pub mod samples;
+mod stored;
 pub mod wrong_count;

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::problem::Problem;
+use super::record::ProblemRecord;
 use crate::cluster::placement::nearest::{EqualNodes, equal_nodes};
 use crate::cluster::placement::need::Need;
 use crate::cluster::placement::reason::{NeedReason, ReasonScope};
@@ -83,7 +83,7 @@ impl NodeTable {
     }
 }
 
-impl Problem {
+impl ProblemRecord {
     /// Compares each group that cannot be placed now with the nodes.
     pub(in crate::doctor) fn compare_nodes(&mut self, job: &JobKey, cluster: &ClusterView<'_>) {
         let mut tables = Vec::new();

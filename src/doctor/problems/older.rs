@@ -5,11 +5,11 @@ use std::sync::{Arc, LazyLock};
 use regex_lite::Regex;
 
 use super::facts::{ProblemFacts, StageFacts};
-use super::problem::Problem;
+use super::record::ProblemRecord;
 use crate::cluster::acts::job_name;
 use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::checks::answer::finding::FindingDetails;
-use crate::doctor::checks::{CheckId, OlderSymptom, Symptom};
+use crate::doctor::checks::{OlderSymptom, Symptom};
 use crate::doctor::types::terms::ProblemObject;
 use crate::types::JobKey;
 
@@ -22,8 +22,8 @@ static MOMENTARY: LazyLock<Option<Regex>> = LazyLock::new(|| {
 
 impl ProblemFacts {
     /// Returns the facts of a problem that has only its sentence, or `None` for a check that the doctor does not run.
-    pub(crate) fn of_sentence(problem: &Problem) -> Option<Self> {
-        let check = CheckId::named(&problem.check)?;
+    pub(crate) fn of_sentence(problem: &ProblemRecord) -> Option<Self> {
+        let check = problem.check.id()?;
         let namespace = problem.namespace.as_deref().unwrap_or_default();
         let child = problem.evidence.jobs.first().map(|child| job_name(&JobKey::new(namespace, &**child)));
         let own = match problem.object_kind {
@@ -31,8 +31,8 @@ impl ProblemFacts {
             ProblemObject::Servers => "the servers".to_owned(),
             _ => problem.object_name(),
         };
-        let subject = child.filter(|child| problem.text.starts_with(child)).unwrap_or(own);
-        let predicate = problem.text.strip_prefix(&subject).unwrap_or(&problem.text).trim_start();
+        let subject = child.filter(|child| problem.sentence.starts_with(child)).unwrap_or(own);
+        let predicate = problem.sentence.strip_prefix(&subject).unwrap_or(&problem.sentence).trim_start();
         let words = MOMENTARY.as_ref().map_or(predicate.into(), |pattern| pattern.replace(predicate, "")).into_owned();
         let stage = StageFacts {
             symptom: Symptom::Older(OlderSymptom { check, words }),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use foldhash::HashMap;
 
 use super::facts::StageFacts;
-use super::problem::Problem;
+use super::record::ProblemRecord;
 use crate::cluster::acts::job_changes::JobChange;
 use crate::cluster::acts::operations::Operation;
 use crate::doctor::causes::cause::ProblemCause;
@@ -16,11 +16,11 @@ use crate::types::Index;
 const MAX_OPERATIONS: usize = 50;
 
 /// A problem that ended early knows only the first part of an operation, or not that its act was part of one.
-pub fn complete_operations(problems: &mut [Problem]) {
+pub fn complete_operations(problems: &mut [ProblemRecord]) {
     let mut largest = HashMap::<Index, Arc<Operation>>::default();
     let mut of_act = HashMap::default();
     let mut updates = BTreeMap::<Index, ProblemCause>::new();
-    for cause in problems.iter().flat_map(Problem::stage_facts).filter_map(StageFacts::cause) {
+    for cause in problems.iter().flat_map(ProblemRecord::stage_facts).filter_map(StageFacts::cause) {
         let Some(operation) = &cause.operation else { continue };
         let known = largest.entry(operation.id()).or_insert_with(|| operation.clone());
         if operation.last.index > known.last.index {

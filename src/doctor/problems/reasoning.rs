@@ -87,8 +87,8 @@ impl Problem {
     /// Lists the candidates in each of the problem's stages, and shows the comparison with the nodes.
     #[doc(hidden)]
     pub fn add_reasoning(&mut self) {
-        self.node_tables.clone_from(&self.links.node_tables);
-        let Some(facts) = &self.links.facts else { return };
+        self.node_tables.clone_from(&self.record.links.node_tables);
+        let Some(facts) = &self.record.links.facts else { return };
         for (stage, facts) in self.stages.iter_mut().zip(&facts.stages) {
             // Only the first candidate can be the cause.
             let mut cause = facts.cause();

@@ -16,7 +16,7 @@ use jiff::SignedDuration;
 
 use super::facts::StageFacts;
 use super::operations::has_common_change;
-use super::problem::Problem;
+use super::record::ProblemRecord;
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::{REPORT_DELAY, TRIAL_RUN, UNRELATED_FAILURES};
 use crate::doctor::causes::cause::{CauseLink, ProblemCause};
@@ -42,7 +42,7 @@ const REVIEW_EVIDENCE: [CauseEvidence; 5] = [
     CauseEvidence::ReportedLate,
 ];
 
-pub fn review(problems: &mut [Problem]) {
+pub fn review(problems: &mut [ProblemRecord]) {
     for problem in problems.iter_mut() {
         problem.revise_stages(&|stage| without_review(&stage.explanation));
     }
@@ -64,8 +64,8 @@ fn without_review(explanation: &CauseExplanation) -> Option<CauseExplanation> {
     })
 }
 
-fn weigh_shared_failures(problems: &mut [Problem]) {
-    let mut by_error = HashMap::<_, Vec<(usize, &Problem)>>::default();
+fn weigh_shared_failures(problems: &mut [ProblemRecord]) {
+    let mut by_error = HashMap::<_, Vec<(usize, &ProblemRecord)>>::default();
     for (position, problem) in problems.iter().enumerate().filter(|(_, one)| one.object_kind == ProblemObject::Job) {
         if let Some(error) = &problem.links.clues.error {
             by_error.entry(error.signature()).or_default().push((position, problem));
@@ -106,8 +106,8 @@ fn is_open_to_doubt(cause: &ProblemCause) -> bool {
 }
 
 /// Whether another job had the failure at about the same time, without this change and without an explanation.
-fn is_untouched(other: &Problem, problem: &Problem, update: &ProblemCause) -> bool {
-    let has_ended_before = |a: &Problem, b: &Problem| {
+fn is_untouched(other: &ProblemRecord, problem: &ProblemRecord, update: &ProblemCause) -> bool {
+    let has_ended_before = |a: &ProblemRecord, b: &ProblemRecord| {
         a.until.is_some_and(|until| b.since.is_after(until) && !b.since.is_within(UNRELATED_FAILURES, until))
     };
     let is_explained = other.cause.as_ref().is_some_and(|cause| {
@@ -123,12 +123,17 @@ fn is_untouched(other: &Problem, problem: &Problem, update: &ProblemCause) -> bo
 }
 
 /// Returns what speaks against an update, given the `others` that have the problem's error.
-fn evidence_of_others(problem: &Problem, update: &ProblemCause, others: &[&Problem]) -> Option<CauseEvidence> {
+fn evidence_of_others(
+    problem: &ProblemRecord,
+    update: &ProblemCause,
+    others: &[&ProblemRecord],
+) -> Option<CauseEvidence> {
     let is_distinctive = problem.links.clues.error.as_ref().is_some_and(|error| error.is_distinctive);
     let mut weights = HashMap::<_, usize>::default();
     // A job that has never found room may simply ask for too much.
-    let may_ask_too_much =
-        |other: &Problem| other.never_worked && other.links.clues.error.as_ref().is_some_and(|error| error.is_shortage);
+    let may_ask_too_much = |other: &ProblemRecord| {
+        other.never_worked && other.links.clues.error.as_ref().is_some_and(|error| error.is_shortage)
+    };
     for other in others.iter().filter(|other| !has_own_update(other) && !may_ask_too_much(other)) {
         let known = weights.entry(other.object_key()).or_default();
         *known = weight(other, problem, update, is_distinctive).max(*known);
@@ -139,7 +144,8 @@ fn evidence_of_others(problem: &Problem, update: &ProblemCause, others: &[&Probl
     }
     let recent: Vec<_> =
         others.iter().filter(|other| !other.never_worked && begin_within(UNRELATED_FAILURES, other, problem)).collect();
-    let works_elsewhere = |other: &Problem| other.links.clues.place.as_ref().is_some_and(|place| place.works_elsewhere);
+    let works_elsewhere =
+        |other: &ProblemRecord| other.links.clues.place.as_ref().is_some_and(|place| place.works_elsewhere);
     let neighbours = recent.iter().filter(|other| !has_own_update(other) || works_elsewhere(other));
     let nodes: HashSet<_> = problem.failing_nodes().collect();
     if neighbours.flat_map(|other| other.failing_nodes()).any(|node| nodes.contains(node)) {
@@ -154,11 +160,11 @@ fn evidence_of_others(problem: &Problem, update: &ProblemCause, others: &[&Probl
 }
 
 /// Returns true if an update of the job bears on its error. Such a job can raise doubts, but it clears no other update.
-fn has_own_update(problem: &Problem) -> bool {
+fn has_own_update(problem: &ProblemRecord) -> bool {
     problem.cause.as_ref().is_some_and(|cause| cause.version.is_some() && !has_worked(cause))
 }
 
-fn shares_suspect(other: &Problem, update: &ProblemCause) -> bool {
+fn shares_suspect(other: &ProblemRecord, update: &ProblemCause) -> bool {
     let mut suspects = other.cause.iter().flat_map(|cause| [Some(cause), cause.alternative.as_deref()]).flatten();
     let second = update.alternative.as_ref().filter(|own| own.through.is_none());
     second.is_some_and(|own| suspects.any(|suspect| suspect.identity() == own.identity()))
@@ -166,7 +172,7 @@ fn shares_suspect(other: &Problem, update: &ProblemCause) -> bool {
 
 /// How much the same error in another job speaks for the update. Unrelated jobs often end with the same exit code or
 /// fail a health check, so that counts only if the jobs have more in common. For exit code 1, a node is not enough.
-fn weight(other: &Problem, problem: &Problem, update: &ProblemCause, is_distinctive: bool) -> usize {
+fn weight(other: &ProblemRecord, problem: &ProblemRecord, update: &ProblemCause, is_distinctive: bool) -> usize {
     // Crashing tasks visit many nodes by chance, so only their present ones count here.
     let shares_node = other.evidence.nodes.iter().any(|node| problem.evidence.nodes.contains(node));
     if is_distinctive {
@@ -177,7 +183,7 @@ fn weight(other: &Problem, problem: &Problem, update: &ProblemCause, is_distinct
     usize::from(!other.never_worked && (is_beside || shares_suspect(other, update)))
 }
 
-fn begin_within(limit: SignedDuration, a: &Problem, b: &Problem) -> bool {
+fn begin_within(limit: SignedDuration, a: &ProblemRecord, b: &ProblemRecord) -> bool {
     are_within(limit, a.since, b.since)
 }
 
@@ -190,7 +196,7 @@ fn are_within(limit: SignedDuration, a: Mark, b: Mark) -> bool {
     a.is_within(limit, b) && b.is_within(limit, a)
 }
 
-impl Problem {
+impl ProblemRecord {
     /// Returns false if the review does not compare the problem with those that have ended.
     pub(crate) fn bears_on_others(&self) -> bool {
         self.links.clues.error.is_some()
@@ -214,7 +220,7 @@ impl Problem {
         }
         let leading = self
             .stage_facts()
-            .position(|stage| stage.symptom.check().name() == self.check && stage.cause() == self.cause.as_ref());
+            .position(|stage| self.check == stage.symptom.check() && stage.cause() == self.cause.as_ref());
         let leading = leading.or_else(|| self.stage_facts().position(|stage| stage.cause() == self.cause.as_ref()));
         for (position, explanation) in revised {
             if Some(position) == leading {
@@ -226,7 +232,6 @@ impl Problem {
                 stage.explanation = Arc::new(explanation);
             }
         }
-        self.word();
     }
 }
 

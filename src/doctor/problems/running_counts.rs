@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::problem::Problem;
+use super::record::ProblemRecord;
 
 /// Each count is `None` if the problem has no such fact. Ledgers store this type.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,14 +19,14 @@ pub(crate) struct RunningCounts {
 }
 
 impl RunningCounts {
-    pub(crate) fn of(problem: &Problem) -> Self {
+    pub(crate) fn of(problem: &ProblemRecord) -> Self {
         let others = problem.links.facts.as_ref().and_then(|facts| facts.others.as_ref());
         let backlog = problem.stage_facts().find_map(|stage| stage.symptom.backlog());
         RunningCounts { others: others.map(|others| others.count), backlog }
     }
 
     /// Replaces the counts that the problem has. It adds no fact and removes none.
-    pub(crate) fn apply_to(self, problem: &mut Problem) {
+    pub(crate) fn apply_to(self, problem: &mut ProblemRecord) {
         let Some(facts) = problem.links.facts.as_mut().map(Arc::make_mut) else { return };
         if let Some((others, count)) = facts.others.as_mut().zip(self.others) {
             others.count = count;

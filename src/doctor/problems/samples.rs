@@ -5,13 +5,14 @@ use std::sync::Arc;
 use serde_json::json;
 
 use super::facts::StageFacts;
-use super::problem::Problem;
+use super::record::ProblemRecord;
 use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::health::Mark;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::decision::tests::candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::explanation::CauseExplanation;
+use crate::doctor::checks::CheckId;
 use crate::doctor::checks::answer::finding::FindingDetails;
 use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject};
 use crate::doctor::cluster::errors::ClientError;
@@ -32,7 +33,7 @@ pub fn moment(second: u64) -> Mark {
 }
 
 /// Returns an open problem of a job whose task keeps failing on one node, in the pool `default`.
-pub fn failure(job: &str, second: u64, node: &str, error: &str, candidates: Vec<Candidate>) -> Problem {
+pub fn failure(job: &str, second: u64, node: &str, error: &str, candidates: Vec<Candidate>) -> ProblemRecord {
     let parsed = ClientError::parse(error);
     let (issue, shared) = match error {
         EXIT => (TaskIssue::Exit { code: 1, signal: 0 }, SharedError::common(error)),
@@ -49,18 +50,19 @@ pub fn failure(job: &str, second: u64, node: &str, error: &str, candidates: Vec<
         explanation: Arc::new(CauseExplanation::of(candidates)),
         details: FindingDetails { error_kind: Some(parsed.kind), ..FindingDetails::default() },
     };
-    let mut problem = Problem::new("task_failed", ProblemObject::Job, &RowKey::new("default", job), stage.since);
+    let mut problem =
+        ProblemRecord::new(CheckId::TaskFailed, ProblemObject::Job, &RowKey::new("default", job), stage.since);
     problem.id = job.to_owned();
     problem.cause = stage.cause().cloned();
     problem.evidence.nodes.push(node.to_owned());
     problem.links.clues.error = Some(shared);
     problem.links.clues.place = Some(Place { pool: Some("default".to_owned()), ..Place::default() });
     problem.links.facts = serde_json::from_value(json!({"subject": job, "stages": [stage], "described": [0]})).unwrap();
-    problem.worded()
+    problem
 }
 
 /// Returns the problem of a job that has just got this image.
-pub fn deployed(job: &str, image: &str, node: &str, error: &str, evidence: &[CauseEvidence]) -> Problem {
+pub fn deployed(job: &str, image: &str, node: &str, error: &str, evidence: &[CauseEvidence]) -> ProblemRecord {
     let mut update = Candidate { version: Some(1), ..candidate(99, evidence) };
     let changes =
         serde_json::from_value(json!([{"value": {"within": null, "field": "image", "from": null, "to": image}}]))

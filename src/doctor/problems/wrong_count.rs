@@ -1,7 +1,9 @@
 //! A job's summary counts wrong. The audit finds that; here its faults become problems.
 
+use super::check::ProblemCheck;
+use super::hint::ProblemHint;
 use super::links::ProblemLinks;
-use super::problem::Problem;
+use super::record::ProblemRecord;
 use super::repair::{ProblemRepair, RepairKind};
 use crate::audit::fault::{DatedEntry, Fault, FaultEnd};
 use crate::audit::mechanism::Mechanism;
@@ -16,7 +18,7 @@ use crate::doctor::types::commands::NextCommand;
 use crate::doctor::types::terms::{ProblemObject, ProblemSeverity};
 use crate::fsm::table::RowKey;
 
-pub fn problem(fault: &Fault) -> Problem {
+pub fn problem(fault: &Fault) -> ProblemRecord {
     let known = fault.causes.first().and_then(|cause| Some((cause, entry_clause(&cause.first, fault)?)));
     let cause = known.map(|(cause, clause)| {
         let by = cause.first.by.as_deref().map(str::to_owned);
@@ -36,9 +38,10 @@ pub fn problem(fault: &Fault) -> Problem {
     sentences.extend(words::first_negatives(fault));
     sentences.extend(words::unknown_result(fault).map(|clause| format!("{}.", capitalized(&clause))));
     let repair = repair(fault);
+    let hint = if repair.is_some() { None } else { hint(fault) };
     let next = NextCommand::Audit { has_healed_too: !fault.wrong_now };
     let job = RowKey::new(fault.namespace.to_string(), fault.parent.to_string());
-    Problem {
+    ProblemRecord {
         open: fault.wrong_now,
         severity: if fault.is_harmless() { ProblemSeverity::Warning } else { ProblemSeverity::Error },
         namespace: Some(fault.namespace.to_string()),
@@ -46,23 +49,24 @@ pub fn problem(fault: &Fault) -> Problem {
             FaultEnd::Entry(entry) => mark(entry),
             FaultEnd::Between { .. } => Mark::at(until.index(), 0).as_upper_bound(),
         }),
-        text: words::headline(fault),
+        sentence: words::headline(fault),
         count_explanation: sentences.join(" "),
-        hints: if repair.is_some() { Vec::new() } else { hint(fault).into_iter().collect() },
+
         repair,
         cause,
-        next: next.line(),
+
         links: ProblemLinks {
             clues: FindingClues { next: Some(next), ..FindingClues::default() },
+            hints: hint.into_iter().map(ProblemHint::plain).collect(),
             ..ProblemLinks::default()
         },
-        ..Problem::new(Problem::WRONG_COUNT, ProblemObject::Job, &job, mark(&fault.since))
+        ..ProblemRecord::new(ProblemCheck::WrongCount, ProblemObject::Job, &job, mark(&fault.since))
     }
 }
 
 /// Continues a known wrong count. The later replay words it, unless that replay has not seen its cause.
-pub(super) fn continued(known: &Problem, later: &Problem) -> Problem {
-    let mut problem = Problem { since: known.since, id: known.id.clone(), ..later.clone() };
+pub(super) fn continued(known: &ProblemRecord, later: &ProblemRecord) -> ProblemRecord {
+    let mut problem = ProblemRecord { since: known.since, id: known.id.clone(), ..later.clone() };
     if let Some(cause) = &known.cause
         && later.cause.as_ref().is_none_or(|found| found.index > cause.index)
     {

@@ -9,7 +9,7 @@ use crate::cluster::health::Mark;
 use crate::cluster::health::runs::RunOutcome;
 use crate::cluster::health::thresholds::{STEADY_RUN, UNRELATED_FAILURES};
 use crate::doctor::checks::{CheckId, CheckRole, EndInGap, HidingTime};
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::types::Index;
 
 /// The range between a known state and the snapshot that has the next one.
@@ -36,12 +36,10 @@ impl StateGap {
     }
 
     /// The `gaps` must be in order.
-    pub fn correct_times(gaps: &[StateGap], problem: &mut Problem) {
+    pub fn correct_times(gaps: &[StateGap], problem: &mut ProblemRecord) {
         let facts = problem.links.facts.iter_mut().flat_map(|facts| &mut Arc::make_mut(facts).stages);
-        let periods = facts
-            .map(|stage| (&mut stage.since, &mut stage.until))
-            .chain(problem.stages.iter_mut().map(|stage| (&mut stage.since, &mut stage.until)))
-            .chain([(&mut problem.since, &mut problem.until)]);
+        let periods =
+            facts.map(|stage| (&mut stage.since, &mut stage.until)).chain([(&mut problem.since, &mut problem.until)]);
         for (since, until) in periods {
             StateGap::correct_time(gaps, since);
             if let Some(until) = until {
@@ -51,14 +49,14 @@ impl StateGap {
     }
 
     /// Whether the problem was open before the gap, and no entry after the gap ended it.
-    pub fn hides_end_of(self, problem: &Problem) -> bool {
+    pub fn hides_end_of(self, problem: &ProblemRecord) -> bool {
         problem.since.index <= self.last_known.index
             && problem.closed() > Some(self.last_known.index)
             && problem.until.is_some_and(|until| until.index <= self.snapshot.index)
     }
 
     /// Returns true for a crash loop that was seen to be over soon after the gap. It ended when its tasks last started.
-    pub fn may_hide_last_start(self, problem: &Problem) -> bool {
+    pub fn may_hide_last_start(self, problem: &ProblemRecord) -> bool {
         let is_soon_after =
             |until: Mark| until.index > self.snapshot.index && until.is_within(UNRELATED_FAILURES, self.snapshot);
         end_in_gap(problem) == EndInGap::AtLastStart
@@ -68,7 +66,7 @@ impl StateGap {
 
     /// Gives both bounds to an end that the gap hides. `recovered` is the moment since which everything of the job had
     /// worked before the gap. Its outage ended then, unless a task failed again.
-    pub fn bound_end(self, problem: &mut Problem, recovered: Option<Mark>) {
+    pub fn bound_end(self, problem: &mut ProblemRecord, recovered: Option<Mark>) {
         let is_series = end_in_gap(problem) == EndInGap::AtLastEvent;
         let presumed = problem.until.filter(|until| until.index <= self.last_known.index);
         let earliest = presumed
@@ -105,11 +103,11 @@ pub(crate) struct EndEvidence {
 }
 
 impl EndEvidence {
-    pub fn proves_end_of(&self, problem: &Problem) -> bool {
+    pub fn proves_end_of(&self, problem: &ProblemRecord) -> bool {
         if self.has_similar_problem {
             return false;
         }
-        let Some(leading) = CheckId::named(&problem.check) else { return problem.check == Problem::WRONG_COUNT };
+        let Some(leading) = problem.check.id() else { return problem.is_wrong_count() };
         self.disproves(leading) && problem.stage_facts().all(|stage| self.disproves(stage.symptom.check()))
     }
 
@@ -149,18 +147,17 @@ impl EndEvidence {
     }
 }
 
-fn end_in_gap(problem: &Problem) -> EndInGap {
-    CheckId::named(&problem.check).map_or(EndInGap::Within, |check| check.continuity().end_in_gap)
+fn end_in_gap(problem: &ProblemRecord) -> EndInGap {
+    problem.check.id().map_or(EndInGap::Within, |check| check.continuity().end_in_gap)
 }
 
 /// A ledger closes a problem at a gap with the description that it last had while it was open.
-fn end_stages(problem: &mut Problem) {
+fn end_stages(problem: &mut ProblemRecord) {
     let Some(facts) = problem.links.facts.as_mut().map(Arc::make_mut) else { return };
     for stage in &mut facts.stages {
         stage.until = stage.until.or(problem.until);
     }
     problem.links.is_in_past_tense = facts.stages.iter().all(|stage| !stage.symptom.is_older());
-    *problem = problem.clone().worded();
 }
 
 #[cfg(test)]

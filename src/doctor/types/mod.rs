@@ -5,6 +5,7 @@ pub mod commands;
 pub mod effect;
 pub mod excerpt;
 pub mod name_list;
+pub mod period;
 pub mod places;
 pub mod shared_error;
 pub mod terms;

@@ -17,8 +17,9 @@ use crate::doctor::checks::{CheckFamily, CheckId};
 use crate::doctor::incidents::Incident;
 use crate::doctor::problems::headline::{Account, ViewHeadline};
 use crate::doctor::problems::hint::ProblemHint;
-use crate::doctor::problems::problem::{Problem, SECOND, seconds_in_words, seconds_of_period};
+use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::repair::ProblemRepair;
+use crate::doctor::types::period::{Length, Period};
 use crate::doctor::types::terms::ProblemSeverity;
 use crate::doctor::types::wording::Audience;
 
@@ -221,7 +222,7 @@ impl Mark {
 
 impl ViewPeriod {
     fn new(since: Mark, until: Option<Mark>, clock: ViewClock) -> Self {
-        let seconds = seconds_of_period(since, until, clock.now);
+        let seconds = Period::new(since, until, clock.now).seconds;
         ViewPeriod { since, until, earliest_end: None, may_have_continued: false, seconds }
     }
 
@@ -245,22 +246,9 @@ impl ViewPeriod {
 
     /// `7 min`, `at least 7 min` or `2 min to 7 min`; `None` if the evidence does not show the length or any bound of it.
     pub fn length(self) -> Option<String> {
-        let seconds = self.seconds?;
-        let least = self.earliest_end.and_then(|end| end.since(self.since)).filter(|nanos| *nanos >= SECOND);
-        if let Some(least) = least.map(|nanos| seconds_in_words(nanos / SECOND)) {
-            return Some(match seconds_in_words(seconds) {
-                _ if self.since.or_earlier || self.may_have_continued => format!("at least {least}"),
-                most if most == least => most,
-                most => format!("{least} to {most}"),
-            });
-        }
-        let bound = match (self.since.or_earlier, self.until.is_some_and(|until| until.or_earlier)) {
-            (false, false) => "",
-            (true, false) if seconds > 0 => "at least ",
-            (false, true) if seconds > 0 && !self.may_have_continued => "at most ",
-            _ => return None,
-        };
-        Some(format!("{bound}{}", seconds_in_words(seconds)))
+        let ViewPeriod { since, until, earliest_end, may_have_continued, seconds } = self;
+        let length = Period { since, until, earliest_end, may_have_continued, seconds }.length();
+        (length != Length::Unknown).then(|| length.to_string())
     }
 }
 
@@ -481,7 +469,7 @@ impl<'p> Incident<'p> {
     /// Returns the hints of the incident's problems, each once. The first hint of every problem comes before the others.
     pub(crate) fn hints(&self) -> Vec<ProblemHint> {
         let mut hints: Vec<_> =
-            self.problems.iter().flat_map(|problem| problem.hint_values().into_iter().enumerate()).collect();
+            self.problems.iter().flat_map(|problem| problem.links.hints.iter().cloned().enumerate()).collect();
         hints.sort_by_key(|(position, _)| *position);
         let mut seen = HashSet::default();
         hints.into_iter().map(|(_, hint)| hint).filter(|hint| seen.insert(hint.clone())).collect()

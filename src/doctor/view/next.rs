@@ -136,7 +136,7 @@ impl Problem {
         let namespace = self.namespace.as_deref().unwrap_or_default();
         let lacks_output =
             matches!(source, CommandSource::Cluster { has_output: false }) && self.output_source().is_some();
-        self.links.is_next_redundant = match &command {
+        self.record.links.is_next_redundant = match &command {
             // The history of a blocked job only has the reason again.
             NextCommand::History(arguments) => {
                 arguments.len() == 1

@@ -34,13 +34,13 @@ impl Problem {
         if (self.quotes_error() || matches!(self.live_detail(), Some(LiveDetail::TaskLogs(_))))
             && let Some(command) = QuotedOutput::logs_command(&self.output, region, namespace)
         {
-            self.links.live_detail = Some(Box::new(LiveDetail::TaskLogs(command)));
+            self.record.links.live_detail = Some(Box::new(LiveDetail::TaskLogs(command)));
         }
     }
 
     pub(crate) fn note_deleted_logs(&mut self, alloc: &Id) {
         if matches!(self.live_detail(), Some(LiveDetail::TaskLogs(_))) {
-            self.links.live_detail = Some(Box::new(LiveDetail::DeletedLogs { alloc: short(alloc) }));
+            self.record.links.live_detail = Some(Box::new(LiveDetail::DeletedLogs { alloc: short(alloc) }));
         }
     }
 }

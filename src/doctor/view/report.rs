@@ -22,6 +22,7 @@ use crate::doctor::problems::identity::assign_ids;
 use crate::doctor::problems::operations::complete_operations;
 use crate::doctor::problems::output::RolledBackOutput;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::problems::wrong_count;
 use crate::doctor::status::stops::JobStop;
 use crate::doctor::types::terms::ProblemObject;
@@ -114,15 +115,17 @@ impl Serialize for DoctorReport {
 
 impl DoctorReport {
     /// `faults` are those of the audit. Suggested commands get `path`.
-    pub fn new(mut problems: Vec<Problem>, faults: &[Fault], at: Mark, complete: bool, path: &Path) -> Self {
-        problems.extend(faults.iter().map(wrong_count::problem));
-        assign_ids(&mut problems);
-        final_pass(&mut problems);
-        complete_operations(&mut problems);
-        for problem in &mut problems {
-            problem.measure(at);
-            problem.links.clues.next = Some(problem.command_of_check());
-        }
+    pub fn new(problems: Vec<Problem>, faults: &[Fault], at: Mark, complete: bool, path: &Path) -> Self {
+        let records = problems.into_iter().map(Problem::into_record).chain(faults.iter().map(wrong_count::problem));
+        DoctorReport::of_records(records.collect(), at, complete, path)
+    }
+
+    /// Weighs the problems against each other, and renders them. Suggested commands get `path`.
+    pub(crate) fn of_records(mut records: Vec<ProblemRecord>, at: Mark, complete: bool, path: &Path) -> Self {
+        assign_ids(&mut records);
+        final_pass(&mut records);
+        complete_operations(&mut records);
+        let mut problems: Vec<_> = records.into_iter().map(|record| record.render(at)).collect();
         let incidents = incidents::find(&mut problems);
         let mut report = DoctorReport {
             complete,

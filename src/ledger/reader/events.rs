@@ -229,11 +229,11 @@ fn older_silences(conn: &Connection, node: &Id) -> Sqlite<Vec<Act>> {
     let sql = "SELECT json FROM problem WHERE check_name = 'node_down' AND json ->> '$.evidence.nodes[0]' = ?";
     let mut acts = Vec::new();
     for problem in conn.rows(sql, [node.to_string()], |row| problem_at(row, 0))? {
+        let text = problem.text();
         let target =
             Target { kind: TargetKind::Node, object: node.to_string(), name: problem.object, ..Target::default() };
-        let ended = problem.until.map(|until| (until, format!("[resolved] {}", problem.text)));
-        for (at, text) in [(problem.since, problem.text)].into_iter().chain(ended).filter(|(at, _)| at.index <= through)
-        {
+        let ended = problem.until.map(|until| (until, format!("[resolved] {text}")));
+        for (at, text) in [(problem.since, text)].into_iter().chain(ended).filter(|(at, _)| at.index <= through) {
             let event = ReleasedEvent { target: target.clone(), kind: "node".into(), text, scope: Scope::Object };
             let time = at.time.map(|time| EntryTime { time, time_from: None });
             acts.push(Act::new(

@@ -8,7 +8,7 @@ use rusqlite::{Connection, Result as Sqlite, params};
 
 use super::health::{self, HealthObject};
 use super::problems::mark;
-use crate::doctor::{EndEvidence, Mark, Problem, ProblemKey, ProblemObject, StateGap};
+use crate::doctor::{EndEvidence, Mark, ProblemKey, ProblemObject, ProblemRecord, StateGap};
 use crate::ledger::revisions;
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::replay::clock::{EntryRef, EntryTime, TimeSource};
@@ -46,7 +46,7 @@ impl StateGaps {
     }
 
     /// Returns the gap in which the problem ended, or may have.
-    fn gap_with_end(&self, conn: &Connection, problem: &Problem) -> Sqlite<Option<&StateGap>> {
+    fn gap_with_end(&self, conn: &Connection, problem: &ProblemRecord) -> Sqlite<Option<&StateGap>> {
         let Some(until) = problem.until else { return Ok(None) };
         let end = problem.closed().unwrap_or_default().max(until.index);
         let later = self.0.iter().skip(self.0.partition_point(|gap| gap.last_known.index < problem.since.index));
@@ -62,7 +62,7 @@ impl StateGaps {
     }
 
     /// Only the entries up to `now` count as evidence that the problem ended.
-    pub fn bound(&self, conn: &Connection, problem: &mut Problem, others: &OpenTimes, now: Index) -> Sqlite<()> {
+    pub fn bound(&self, conn: &Connection, problem: &mut ProblemRecord, others: &OpenTimes, now: Index) -> Sqlite<()> {
         StateGap::correct_times(&self.0, problem);
         let Some(gap) = self.gap_with_end(conn, problem)? else { return Ok(()) };
         let before = revisions::of(conn, problem, gap.last_known.index)?;
@@ -91,7 +91,7 @@ struct OpenTime {
 
 impl OpenTimes {
     /// The problems must be added in order of their starts.
-    pub fn add(&mut self, problem: &Problem) {
+    pub fn add(&mut self, problem: &ProblemRecord) {
         let times = self.0.entry(problem.key()).or_default();
         let closed = problem.closed().unwrap_or(Index(u64::MAX));
         let all_closed = times.last().map_or(closed, |earlier| earlier.all_closed.max(closed));
@@ -99,7 +99,7 @@ impl OpenTimes {
     }
 
     /// Returns true if another problem with the same key was open after the entry `at`.
-    fn has_other(&self, problem: &Problem, at: Index) -> bool {
+    fn has_other(&self, problem: &ProblemRecord, at: Index) -> bool {
         let Some(times) = self.0.get(&problem.key()) else { return false };
         let begun = &times[..times.partition_point(|time| time.since <= at)];
         let mut latest = begun.iter().rev().take_while(|time| time.all_closed > at);
@@ -109,7 +109,7 @@ impl OpenTimes {
 
 fn end_evidence(
     conn: &Connection,
-    problem: &Problem,
+    problem: &ProblemRecord,
     others: &OpenTimes,
     gap: StateGap,
     seen_through: Index,
@@ -133,7 +133,7 @@ fn end_evidence(
     })
 }
 
-fn health_object(problem: &Problem) -> Option<HealthObject<'_>> {
+fn health_object(problem: &ProblemRecord) -> Option<HealthObject<'_>> {
     let (kind, id) = match problem.object_kind {
         ProblemObject::Job => ("job", &problem.object),
         ProblemObject::Node => ("node", problem.evidence.nodes.first()?),
@@ -149,7 +149,7 @@ struct RecordedJob {
 }
 
 /// Returns the problem's job as it last existed by the entry `at`.
-fn job_at(conn: &Connection, problem: &Problem, at: Index) -> Sqlite<Option<RecordedJob>> {
+fn job_at(conn: &Connection, problem: &ProblemRecord, at: Index) -> Sqlite<Option<RecordedJob>> {
     if problem.object_kind != ProblemObject::Job {
         return Ok(None);
     }
@@ -171,7 +171,7 @@ pub(in crate::ledger) fn state_before(conn: &Connection, at: Index) -> Sqlite<In
 }
 
 /// Returns the moment since which the problem's job had lacked nothing by the entry `at`.
-fn recovery(conn: &Connection, problem: &Problem, at: Index) -> Sqlite<Option<Mark>> {
+fn recovery(conn: &Connection, problem: &ProblemRecord, at: Index) -> Sqlite<Option<Mark>> {
     let sql = "WITH own AS (SELECT idx, working, wanted FROM health
                              WHERE idx BETWEEN ? AND ? AND object_kind = 'job' AND namespace = ? AND object = ?)
                SELECT min(idx) FROM own

@@ -5,7 +5,7 @@ use rusqlite::{Connection, Result as Sqlite, Row};
 
 use super::LedgerFile;
 use super::gaps::{OpenTimes, StateGaps};
-use crate::doctor::{Mark, Problem};
+use crate::doctor::{Mark, Problem, ProblemRecord};
 use crate::ledger::sql::{CachedQueries, index, int, stored};
 use crate::ledger::unrecorded::Unrecorded;
 use crate::ledger::{CountGap, LedgerError, LedgerSummary, RangeCoverage, revisions, summary};
@@ -15,8 +15,12 @@ impl LedgerFile {
     /// Those that were known by the entry `until`, as they were then. One that an older schema recorded has its latest
     /// wording.
     pub fn problems(&self, until: Index) -> Result<Vec<Problem>, LedgerError> {
-        let sql = "SELECT json FROM problem WHERE idx <= ? ORDER BY idx, id";
         let now = self.mark(until)?;
+        Ok(self.problem_records(until)?.into_iter().map(|record| record.render(now)).collect())
+    }
+
+    pub(crate) fn problem_records(&self, until: Index) -> Result<Vec<ProblemRecord>, LedgerError> {
+        let sql = "SELECT json FROM problem WHERE idx <= ? ORDER BY idx, id";
         self.read(|conn| {
             let has_revisions = Unrecorded::Revisions.through(conn)? < Some(until) && until < self.last;
             let gaps = StateGaps::read(conn)?;
@@ -33,11 +37,11 @@ impl LedgerFile {
                     problem.links.closed = None;
                     if has_revisions {
                         let Some(then) = revisions::of(conn, &problem, until)? else { continue };
-                        problem = then.worded();
+                        problem = then;
                     }
                 }
                 gaps.bound(conn, &mut problem, &open_times, until)?;
-                problem.measure(now);
+
                 problems.push(problem);
             }
             Ok(problems)
@@ -114,7 +118,7 @@ pub(in crate::ledger) fn last_dated(conn: &Connection, entry: Index) -> Sqlite<M
     mark(conn, conn.find_index(sql, [stored(entry)])?.unwrap_or(entry))
 }
 
-pub(in crate::ledger) fn problem_at(row: &Row<'_>, column: usize) -> Sqlite<Problem> {
-    let problem = serde_json::from_str(&row.get::<_, String>(column)?).map(Problem::worded);
+pub(in crate::ledger) fn problem_at(row: &Row<'_>, column: usize) -> Sqlite<ProblemRecord> {
+    let problem = serde_json::from_str(&row.get::<_, String>(column)?);
     problem.map_err(|error| rusqlite::Error::FromSqlConversionFailure(column, Type::Text, error.into()))
 }

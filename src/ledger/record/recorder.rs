@@ -16,7 +16,7 @@ use super::pacing::{CheckpointPacing, FlushPacing};
 use crate::audit::fault::negative::NegativeChildren;
 use crate::audit::{Audited, FaultObserver};
 use crate::doctor::{
-    CommandSource, DescriptionSource, Doctor, DoctorReport, IncidentWatch, Problem, ProblemRevision, wrong_count,
+    CommandSource, DescriptionSource, Doctor, DoctorReport, IncidentWatch, ProblemRecord, ProblemRevision, wrong_count,
 };
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
@@ -59,11 +59,11 @@ pub struct Recorder<'b> {
     history: ActHistory<'b>,
     doctor: Doctor<'b>,
     /// The audit's open faults at the last commit.
-    wrong_counts: BTreeMap<JobKey, Problem>,
+    wrong_counts: BTreeMap<JobKey, ProblemRecord>,
     /// Each change in their description since the last handover.
     count_revisions: Rc<RefCell<Vec<ProblemRevision>>>,
     /// The problems that have ended since the last diagnosis.
-    ended: Vec<Problem>,
+    ended: Vec<ProblemRecord>,
     /// The entry of the checkpoint that the doctor is to resume from.
     checkpoint: Option<Index>,
     /// The entries of the snapshots that the log had when the replay began.
@@ -168,7 +168,7 @@ impl<'b> Recorder<'b> {
     /// Notes each change in the description of a wrong count.
     pub(super) fn fault_observer(&self) -> FaultObserver {
         let revisions = self.count_revisions.clone();
-        let mut open: HashMap<JobKey, Arc<Problem>> = HashMap::new();
+        let mut open: HashMap<JobKey, Arc<ProblemRecord>> = HashMap::new();
         Box::new(move |at, job, fault| {
             let earlier = open.remove(job);
             let Some(fault) = fault else { return };
@@ -293,7 +293,7 @@ impl<'b> Recorder<'b> {
     }
 
     /// The doctor's open problems, and those that have ended since the last commit.
-    fn take_problems(&mut self, state: &State, source: DescriptionSource) -> Vec<Problem> {
+    fn take_problems(&mut self, state: &State, source: DescriptionSource) -> Vec<ProblemRecord> {
         let problems = self.doctor.problems_after(Duration::ZERO, state, source);
         self.doctor.forget_resolved();
         problems
@@ -301,7 +301,7 @@ impl<'b> Recorder<'b> {
 
     fn commit_with(
         &mut self,
-        mut problems: Vec<Problem>,
+        mut problems: Vec<ProblemRecord>,
         state: &State,
         batch: Option<FindingBatch<'_>>,
         notes: impl Notes,
@@ -317,7 +317,7 @@ impl<'b> Recorder<'b> {
         }
         // The first diagnosis reads the ended problems from the ledger.
         if self.has_diagnosed {
-            self.ended.extend(problems.iter().filter(|problem| !problem.open).cloned().map(Problem::identified));
+            self.ended.extend(problems.iter().filter(|problem| !problem.open).cloned().map(ProblemRecord::identified));
         }
         problems.extend(self.wrong_counts.values().cloned());
         let forecast = |quiet| self.doctor.problems_after(quiet, state, DescriptionSource::Revisions);
@@ -330,7 +330,7 @@ impl<'b> Recorder<'b> {
     }
 
     /// Also renews the problems of the open faults, and returns those of the healed ones.
-    fn write_findings(&mut self, mut batch: FindingBatch<'_>) -> Vec<Problem> {
+    fn write_findings(&mut self, mut batch: FindingBatch<'_>) -> Vec<ProblemRecord> {
         self.writer.write_findings(&mut batch, Some(self.nomad_version));
         if self.delivery == FindingDelivery::Returned {
             self.writer.take_as_reported(batch.audited);

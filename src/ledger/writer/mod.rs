@@ -54,7 +54,7 @@ use super::{Durability, FindingBatch, Ledger, LedgerError, LedgerProblem, Ledger
 use crate::audit::Audited;
 use crate::cluster::acts::Act;
 use crate::cluster::words::Event;
-use crate::doctor::{Problem, ProblemRevision, RecordedProblems, StatusChange};
+use crate::doctor::{ProblemRecord, ProblemRevision, RecordedProblems, StatusChange};
 use crate::entry::message_type::MessageTypes;
 use crate::evidence::excerpt::Excerpt;
 use crate::query::history::StretchAct;
@@ -266,7 +266,7 @@ impl<'b> LedgerWriter<'b> {
     }
 
     /// `problems` are the open ones, and at least those that ended since the last call.
-    pub(crate) fn write_problems(&mut self, problems: Vec<Problem>, forecast: ProblemForecast<'_>) {
+    pub(crate) fn write_problems(&mut self, problems: Vec<ProblemRecord>, forecast: ProblemForecast<'_>) {
         self.attempt(|writer| {
             // A gap can end a problem, and the gaps follow from the sources.
             writer.sources.save(writer.run.conn())?;
@@ -286,7 +286,7 @@ impl<'b> LedgerWriter<'b> {
     }
 
     /// Returns the problems that have ended most recently.
-    pub(crate) fn ended_problems(&self) -> Result<Vec<Problem>, LedgerError> {
+    pub(crate) fn ended_problems(&self) -> Result<Vec<ProblemRecord>, LedgerError> {
         self.run.ledger.checked(problem_rows::recently_ended(self.run.conn()))
     }
 

@@ -2,7 +2,7 @@
 
 use rusqlite::{Connection, Result as Sqlite, Row, params};
 
-use crate::doctor::{Mark, Problem};
+use crate::doctor::{Mark, ProblemRecord};
 use crate::ledger::reader::problems::problem_at;
 use crate::ledger::sql::{CachedQueries, index, stored, time_text};
 use crate::ledger::stored_json;
@@ -14,7 +14,7 @@ pub(super) struct ProblemRow {
     pub id: Option<i64>,
     /// The first entry at which a run knew the problem. It is later than the start if the run found it under way.
     pub found: Index,
-    pub problem: Problem,
+    pub problem: ProblemRecord,
 }
 
 impl ProblemRow {
@@ -35,18 +35,18 @@ impl ProblemRow {
     }
 
     /// Returns this row, extended by what a later run says of the same problem.
-    pub fn continued(&self, later: &Problem) -> Self {
+    pub fn continued(&self, later: &ProblemRecord) -> Self {
         ProblemRow { problem: self.problem.joined(later), ..*self }
     }
 }
 
 /// Returns true unless the problem was known to have ended by this entry.
-pub(super) fn outlasts(problem: &Problem, entry: Index) -> bool {
+pub(super) fn outlasts(problem: &ProblemRecord, entry: Index) -> bool {
     problem.closed().is_none_or(|closed| closed > entry)
 }
 
 /// Returns the problems that have ended most recently.
-pub(super) fn recently_ended(conn: &Connection) -> Sqlite<Vec<Problem>> {
+pub(super) fn recently_ended(conn: &Connection) -> Sqlite<Vec<ProblemRecord>> {
     let sql = "SELECT json FROM problem WHERE until_idx NOT NULL ORDER BY until_idx DESC LIMIT 20000";
     conn.rows(sql, [], |row| problem_at(row, 0))
 }
@@ -70,16 +70,16 @@ pub(super) fn insert_problem(conn: &Connection, row: &ProblemRow) -> Sqlite<()> 
     let time = problem.since.time.map(time_text);
     let until_time = problem.until.and_then(|until| until.time).map(time_text);
     // Texts and numbers always become JSON.
-    let json = stored_json::to_string(&problem.as_stored()).unwrap_or_default();
+    let json = stored_json::to_string(&problem.as_row()).unwrap_or_default();
     conn.run(sql, params![row.id, time, until_time, stored(row.found), json, problem.closed().map(stored)]).map(drop)
 }
 
 /// Deletes an ended row with the same start, because a problem that comes back had not ended after all.
 fn withdraw_ending(conn: &Connection, row: &ProblemRow) -> Sqlite<()> {
-    let Problem { id, check, namespace, object, since, .. } = &row.problem;
+    let ProblemRecord { id, check, namespace, object, since, .. } = &row.problem;
     let sql = "DELETE FROM problem
                 WHERE object = ?1 AND (check_name = ?2 OR json ->> 'id' = ?7) AND namespace IS ?3 AND idx = ?4
                   AND time IS ?5 AND until_idx BETWEEN ?4 AND ?6";
     let time = since.time.map(time_text);
-    conn.run(sql, params![object, check, namespace, stored(since.index), time, stored(row.found), id]).map(drop)
+    conn.run(sql, params![object, check.name(), namespace, stored(since.index), time, stored(row.found), id]).map(drop)
 }

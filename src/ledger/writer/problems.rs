@@ -15,7 +15,7 @@ use rusqlite::Result as Sqlite;
 use super::health;
 use super::problem_rows::outlasts;
 use super::run::Run;
-use crate::doctor::{Problem, ProblemRevision, RecordedProblems, StatusChange};
+use crate::doctor::{ProblemRecord, ProblemRevision, RecordedProblems, StatusChange};
 use crate::ledger::reader::gaps::state_before;
 use crate::ledger::reader::problems::problem_at;
 use crate::ledger::revisions;
@@ -39,7 +39,7 @@ pub(super) struct ProblemWriter {
 /// What the last commit saved.
 struct SavedProblems {
     end: Index,
-    problems: Vec<Problem>,
+    problems: Vec<ProblemRecord>,
 }
 
 /// Rows that wait until it is known whether they replace the ledger's.
@@ -123,7 +123,7 @@ impl ProblemWriter {
         };
         let sql = "SELECT json FROM problem WHERE (closed_idx IS NULL OR closed_idx > ?1) AND found_idx <= ?1";
         let problems =
-            run.conn().rows(sql, indexes([handed_over]), |row| problem_at(row, 0).map(Problem::identified))?;
+            run.conn().rows(sql, indexes([handed_over]), |row| problem_at(row, 0).map(ProblemRecord::identified))?;
         Ok(Some(RecordedProblems { problems, known_through: state_before(run.conn(), handed_over)?, handed_over }))
     }
 
@@ -161,7 +161,12 @@ impl ProblemWriter {
         Ok(())
     }
 
-    pub fn write(&mut self, run: &Run<'_>, mut problems: Vec<Problem>, forecast: ProblemForecast<'_>) -> Sqlite<()> {
+    pub fn write(
+        &mut self,
+        run: &Run<'_>,
+        mut problems: Vec<ProblemRecord>,
+        forecast: ProblemForecast<'_>,
+    ) -> Sqlite<()> {
         if !run.ranges.has_base {
             return Ok(());
         }
@@ -170,14 +175,9 @@ impl ProblemWriter {
         self.ended.weigh_with(run.conn(), &mut problems, from)?;
         problems.retain(|problem| problem.since.index <= run.ranges.end);
         problems.sort_by_key(|problem| (problem.open, problem.until.map(|until| until.index)));
-        // A duration grows with every entry, so readers work it out.
-        for problem in &mut problems {
-            problem.seconds = None;
-            problem.shortfall = None;
-            problem.availability = None;
-        }
+
         // `wrong_counts.rs` writes the wrong counts, from the stored faults.
-        problems.retain(|problem| problem.check != Problem::WRONG_COUNT && outlasts(problem, from));
+        problems.retain(|problem| !problem.is_wrong_count() && outlasts(problem, from));
         let objects = match &self.saved {
             // Beyond the ledger's earlier end, its open problems are exactly those of the last commit.
             Some(saved) if run.ranges.is_past_ledger(from) => {
@@ -198,9 +198,9 @@ fn is_base_new(run: &Run<'_>) -> bool {
 }
 
 /// Returns the names of the objects whose problems differ between two commits.
-fn changed_objects(before: &[Problem], now: &[Problem]) -> HashSet<String> {
+fn changed_objects(before: &[ProblemRecord], now: &[ProblemRecord]) -> HashSet<String> {
     let [before, now] = [before, now].map(|problems| {
-        let mut by_object: HashMap<&str, Vec<&Problem>> = HashMap::new();
+        let mut by_object: HashMap<&str, Vec<&ProblemRecord>> = HashMap::new();
         for problem in problems {
             by_object.entry(&problem.object).or_default().push(problem);
         }

@@ -6,7 +6,7 @@ use super::problem_rows::{ProblemRow, delete_problem, insert_problem};
 use super::run::Run;
 use crate::audit::fault::{DatedEntry, Fault, FaultEnd, WrongCount};
 use crate::audit::finding::{Counter, Finding, FindingKind, UNKNOWN_RESULT};
-use crate::doctor::{Mark, Problem, final_pass, wrong_count};
+use crate::doctor::{Mark, Problem, ProblemRecord, final_pass, wrong_count};
 use crate::ledger::findings::{FaultRow, FindingRow, MergedJob, stored_fault_time};
 use crate::ledger::reader::problems::mark;
 use crate::ledger::sql::{CachedQueries, stored};
@@ -54,19 +54,19 @@ pub(super) fn write(run: &Run<'_>, merged: &MergedJob, first: Index, version: Ve
 }
 
 /// A migration keeps an ended problem in the words of its release, as long as its entries stay.
-fn is_stored_alike(run: &Run<'_>, stored: &Problem, found: &Problem) -> bool {
+fn is_stored_alike(run: &Run<'_>, stored: &ProblemRecord, found: &ProblemRecord) -> bool {
     if run.ledger.is_migrating && !stored.open {
-        let entries = |problem: &Problem| {
+        let entries = |problem: &ProblemRecord| {
             let cause = problem.cause.as_ref().map(|cause| cause.index);
             [Some(problem.since.index), problem.until.map(|until| until.index), cause]
         };
         return entries(stored) == entries(found);
     }
-    serde_json::to_string(&stored.as_stored()).ok() == serde_json::to_string(&found.as_stored()).ok()
+    serde_json::to_string(&stored).ok() == serde_json::to_string(&found).ok()
 }
 
 /// A problem keeps its ID when its start moves. It also keeps its advice, unless this run has tried the remedy.
-fn keep_from(earlier: &Problem, problem: &mut Problem, fault: &FaultRow) {
+fn keep_from(earlier: &ProblemRecord, problem: &mut ProblemRecord, fault: &FaultRow) {
     let id = earlier.clone().identified().id;
     if !earlier.id.is_empty() || id != problem.own_id() {
         problem.id = id;
@@ -77,7 +77,7 @@ fn keep_from(earlier: &Problem, problem: &mut Problem, fault: &FaultRow) {
     }
     if problem.open && earlier.open && !fault.is_current {
         problem.repair.clone_from(&earlier.repair);
-        problem.hints.clone_from(&earlier.hints);
+        problem.links.hints.clone_from(&earlier.links.hints);
     }
 }
 
@@ -94,7 +94,7 @@ fn problem(
     findings: &[FindingRow],
     first: Index,
     version: Version,
-) -> Sqlite<Problem> {
+) -> Sqlite<ProblemRecord> {
     let begun = findings.partition_point(|own| own.finding.at.index < row.since.at.index);
     let own = findings.iter().skip(begun).map(|own| &own.finding).take_while(|finding| row.contains(finding.at.index));
     let mut findings = first_findings(conn, row, first)?;

@@ -152,7 +152,7 @@ fn advice(problem: &Problem) -> Markup {
             p { "Repair: " code { (visible(&repair.command)) } }
             @if let Some(note) = &repair.note { p.quiet { (visible(note)) } }
         }
-        @for hint in problem.hint_values() {
+        @for hint in &problem.links.hints {
             p.quiet {
                 "Hint: " (visible(&hint.before))
                 @if let Some(command) = &hint.command { code { (visible(command)) } }

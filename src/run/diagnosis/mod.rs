@@ -149,7 +149,8 @@ fn diagnose_ledger(
     }
     // The caller warns of these entries, as it does of the gaps.
     doubts.extend(span.unreadable.reasons());
-    let mut report = DoctorReport::new(ledger.problems(last)?, &[], ledger.mark(last)?, complete, question.path);
+    let mut report =
+        DoctorReport::of_records(ledger.problem_records(last)?, ledger.mark(last)?, complete, question.path);
     for job in report.jobs_with_repeats() {
         if ledger.status(&Subject::Job(job.clone()), last)?.is_some_and(|status| status.is_taken_down()) {
             report.taken_down.insert(job);

@@ -31,11 +31,14 @@ impl ProblemFeed {
     pub fn news(&mut self, problems: Vec<Problem>, now: Mark) -> Vec<Problem> {
         let (open, mut news): (Vec<_>, Vec<_>) = problems.into_iter().partition(|problem| problem.open);
         self.keep_newly_ended(&mut news, &open, now.index);
-        let [ended, listed] = [&news, &open].map(|problems| problems.iter().map(Problem::key).collect::<HashSet<_>>());
+        let [ended, listed] =
+            [&news, &open].map(|problems| problems.iter().map(|problem| problem.key()).collect::<HashSet<_>>());
         self.open.remove_if(|key, _| ended.contains(key));
         for mut gone in self.open.remove_if(|key, _| !listed.contains(key)) {
             gone.open = false;
             gone.until = Some(Mark { or_earlier: true, ..now });
+            gone.record.open = false;
+            gone.record.until = gone.until;
             news.push(gone);
         }
         for problem in open {

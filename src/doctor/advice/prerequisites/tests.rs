@@ -14,8 +14,8 @@ const REFUSED: &str = "Failed to pull `hub.test/db:1`: unauthorized: authenticat
 const MISSING: &str = "Failed to pull `hub.test/db:1`: manifest unknown";
 
 /// Returns the problem of a job that began at second 100, and whose repair needs the registry `hub.test`.
-fn with_repair(error: &str) -> Problem {
-    let mut problem = Problem { outage: true, ..failure("web", 100, "birch", error, Vec::new()) };
+fn with_repair(error: &str) -> ProblemRecord {
+    let mut problem = ProblemRecord { outage: true, ..failure("web", 100, "birch", error, Vec::new()) };
     let repair = ProblemRepair { kind: RepairKind::Revert, command: "nomad job revert web 0".to_owned(), note: None };
     let needs = [Dependency::Registry("hub.test".to_owned()).id()].into();
     let dependent = RepairProposal {
@@ -32,25 +32,29 @@ fn with_repair(error: &str) -> Problem {
     problem
 }
 
-fn trying(job: &str, error: &str) -> Problem {
+fn trying(job: &str, error: &str) -> ProblemRecord {
     failure(job, 90, "alder", error, Vec::new())
 }
 
-fn given_up(second: u64) -> Problem {
+fn given_up(second: u64) -> ProblemRecord {
     let mut problem = trying("stuck", UNREACHABLE);
     Arc::make_mut(problem.links.facts.as_mut().unwrap()).stages[0].details.given_up = Some(moment(second));
     problem
 }
 
-fn ended(second: u64, kind: EndingKind) -> Problem {
+fn ended(second: u64, kind: EndingKind) -> ProblemRecord {
     let ending = Some(ProblemEnding { kind, recovered: true, act: None, retry: None }.into());
-    Problem { open: false, until: Some(moment(second)), ending, ..trying("back", UNREACHABLE) }
+    ProblemRecord { open: false, until: Some(moment(second)), ending, ..trying("back", UNREACHABLE) }
 }
 
-fn is_held_back(own_error: &str, others: &[Problem]) -> bool {
+fn hints(problem: &ProblemRecord) -> Vec<String> {
+    problem.links.hints.iter().map(ToString::to_string).collect()
+}
+
+fn is_held_back(own_error: &str, others: &[ProblemRecord]) -> bool {
     let mut problems = [&[with_repair(own_error)], others].concat();
     settle_repairs(&mut problems);
-    assert_eq!(problems[0].repair.is_none(), problems[0].hints.len() == 1);
+    assert_eq!(problems[0].repair.is_none(), hints(&problems[0]).len() == 1);
     problems[0].repair.is_none()
 }
 
@@ -61,9 +65,9 @@ fn a_repair_becomes_a_hint_that_says_what_comes_first_and_then_a_repair_again() 
     settle_repairs(&mut problems);
     let hint = "The registry hub.test must work again first, because it has failed for db. Then run \
                 `nomad job revert web 0`.";
-    assert_eq!((&problems[0].repair, &problems[0].hints[..]), (&None, &[hint.to_owned()][..]));
+    assert_eq!((&problems[0].repair, &hints(&problems[0])[..]), (&None, &[hint.to_owned()][..]));
     settle_repairs(&mut problems[..1]);
-    assert!(problems[0].repair.is_some() && problems[0].hints.is_empty());
+    assert!(problems[0].repair.is_some() && hints(&problems[0]).is_empty());
 }
 
 #[test]
@@ -88,7 +92,7 @@ fn a_new_image_that_has_started_shows_that_its_registry_works() {
     assert!(is_held_back(EXIT, &[given_up(100), crashing("hub.test/api:2")]), "the pull may have come first");
     assert!(is_held_back(MISSING, &[given_up(95)]));
     assert!(is_held_back(EXIT, &[given_up(95), crashing("mirror.test/api:2")]));
-    assert_eq!(recoveries(&[given_up(95), crashing("hub.test/api:2")]), ["api".to_owned()].into());
+    assert_eq!(recoveries([given_up(95), crashing("hub.test/api:2")].iter()), ["api".to_owned()].into());
 }
 
 #[test]
@@ -98,10 +102,10 @@ fn a_provider_that_is_down_withholds_only_a_revert_that_replaces_what_works() {
         let proposal = reader.links.proposal.as_mut().unwrap();
         proposal.needs = [Dependency::Job(RowKey::new("default", "db")).id()].into();
         proposal.replaces_working = replaces_working;
-        let mut problems = [reader, Problem { object: "db".to_owned(), ..with_repair(EXIT) }];
+        let mut problems = [reader, ProblemRecord { object: "db".to_owned(), ..with_repair(EXIT) }];
         settle_repairs(&mut problems);
         assert_eq!(problems[0].repair.is_none(), replaces_working);
-        assert!(problems[0].hints[0].starts_with("web reads a service of db"), "{:?}", problems[0].hints);
+        assert!(hints(&problems[0])[0].starts_with("web reads a service of db"), "{:?}", hints(&problems[0]));
     }
 }
 
@@ -111,7 +115,7 @@ fn one_of_two_providers_is_enough() {
     let providers = ["blue", "green"].map(|job| Dependency::Job(RowKey::new("default", job)).id());
     reader.links.proposal.as_mut().unwrap().choices = [providers.into()].into();
     reader.links.proposal.as_mut().unwrap().replaces_working = true;
-    let down = |job: &str| Problem { object: job.to_owned(), ..with_repair(EXIT) };
+    let down = |job: &str| ProblemRecord { object: job.to_owned(), ..with_repair(EXIT) };
     let mut problems = [reader, down("blue"), down("green")];
     settle_repairs(&mut problems);
     assert!(problems[0].repair.is_none());
@@ -147,14 +151,14 @@ fn the_hint_does_not_claim_that_the_refusal_of_another_job_holds_for_this_one() 
     settle_repairs(&mut problems);
     let hint = "The registry hub.test has refused the login of db. If it accepts the login of web, run \
                 `nomad job revert web 0`.";
-    assert_eq!(problems[0].hints, [hint]);
+    assert_eq!(hints(&problems[0]), [hint]);
 }
 
 #[test]
 fn any_refused_login_holds_back_the_repair_of_a_job_that_has_something_to_lose() {
     let mut replacing = with_repair(MISSING);
     replacing.links.proposal.as_mut().unwrap().replaces_working = true;
-    for problem in [replacing, Problem { outage: false, ..with_repair(MISSING) }] {
+    for problem in [replacing, ProblemRecord { outage: false, ..with_repair(MISSING) }] {
         let mut problems = [problem, trying("db", REFUSED)];
         settle_repairs(&mut problems);
         assert_eq!(problems[0].repair, None);

@@ -15,7 +15,7 @@ use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::episodes::description::Description;
 use crate::doctor::problems::facts::{ProblemFacts, StageFacts};
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::types::terms::ProblemSeverity;
 use crate::types::Index;
 
@@ -29,7 +29,7 @@ pub(super) struct ProblemAlias {
 
 impl ProblemAlias {
     /// Narrows the problem of the whole outage to the alias's own symptom, for as long as that is true.
-    fn describe(&self, mut problem: Problem) -> Problem {
+    fn describe(&self, mut problem: ProblemRecord) -> ProblemRecord {
         problem.id = self.id.clone();
         problem.since = self.since;
         let Some(facts) = problem.links.facts.as_mut().map(Arc::make_mut) else { return problem };
@@ -40,7 +40,7 @@ impl ProblemAlias {
             !problem.open || stage.until.is_none() || stage.symptom.check().info().role == CheckRole::Deployment
         };
         if let Some(stage) = own.filter(is_true) {
-            problem.check = stage.symptom.check().name().to_owned();
+            problem.check = stage.symptom.check().into();
             problem.cause = stage.cause().cloned();
             facts.stages = vec![StageFacts { until: problem.until, ..stage }];
             facts.described = vec![0];
@@ -51,9 +51,9 @@ impl ProblemAlias {
 
 impl Stage {
     /// The stage as it was at the entry `at`. The record can also show what happened later.
-    fn of_recorded(stage: &StageFacts, recorded: &Problem, subject: &str, at: Index) -> Self {
+    fn of_recorded(stage: &StageFacts, recorded: &ProblemRecord, subject: &str, at: Index) -> Self {
         // The record has the error and the place of its leading symptom only.
-        let is_leading = stage.symptom.check().name() == recorded.check;
+        let is_leading = recorded.check == stage.symptom.check();
         let clues = if is_leading { recorded.links.clues.clone() } else { FindingClues::default() };
         let finding = CheckFinding {
             reason: clues.error.as_ref().map(|error| error.pattern.clone()),
@@ -103,7 +103,7 @@ impl Episode {
     }
 
     /// Gives the episode the ID and the start of a recorded problem. `is_first` is false if it has those of another.
-    pub fn identify_as(&mut self, recorded: &Problem, older_check: Option<CheckId>, is_first: bool) {
+    pub fn identify_as(&mut self, recorded: &ProblemRecord, older_check: Option<CheckId>, is_first: bool) {
         let id = recorded.id.clone();
         let since = recorded.since;
         if is_first {
@@ -116,14 +116,20 @@ impl Episode {
     }
 
     /// Returns a problem of this episode, and a copy of it for each alias.
-    pub fn with_aliases(&self, problem: Problem) -> Vec<Problem> {
+    pub fn with_aliases(&self, problem: ProblemRecord) -> Vec<ProblemRecord> {
         let copies: Vec<_> = self.aliases.iter().map(|alias| alias.describe(problem.clone())).collect();
         std::iter::once(problem).chain(copies).collect()
     }
 
     /// Adds the stages that a recorded problem had at the entry `at`. This replay's first state is at `replayed_from`.
     /// The caller must then examine the target, which ends the stages whose symptoms are gone.
-    pub fn add_recorded_stages(&mut self, recorded: &Problem, facts: &ProblemFacts, at: Index, replayed_from: Index) {
+    pub fn add_recorded_stages(
+        &mut self,
+        recorded: &ProblemRecord,
+        facts: &ProblemFacts,
+        at: Index,
+        replayed_from: Index,
+    ) {
         // Without the record, this replay could only say that the job is short.
         self.stages.retain(|stage| stage.check().info().role != CheckRole::LastResort);
         let later_errors = std::mem::take(&mut self.errors);

@@ -1,8 +1,9 @@
 use super::*;
 use crate::doctor::causes::decision::tests::candidate;
 use crate::doctor::causes::evidence::CauseEvidence::{NamedInError, NotWorkedSince};
+use crate::doctor::checks::CheckId;
 use crate::doctor::incidents::members;
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::problems::samples::{EXIT, OTHER_EXIT, RARE_EXIT, deployed, failure, moment};
 use crate::doctor::types::places::{NodeTrait, Place};
 use crate::doctor::types::terms::ProblemObject;
@@ -11,9 +12,10 @@ use crate::fsm::table::global;
 const FAILED_CHECK: &str = "healthcheck: check \"ready\" unhealthy";
 
 /// Returns the objects of each incident, as in `a b | c`. The order of the problems must not matter.
-fn incidents(mut problems: Vec<Problem>) -> String {
-    let words = |problems: &[Problem]| {
-        let members = members::of(problems);
+fn incidents(mut problems: Vec<ProblemRecord>) -> String {
+    let words = |problems: &[ProblemRecord]| {
+        let problems: Vec<_> = problems.iter().map(|problem| problem.clone().render(moment(1000))).collect();
+        let members = members::of(&problems);
         let mut all: Vec<_> = group(&members)
             .iter()
             .map(|group| {
@@ -32,7 +34,7 @@ fn incidents(mut problems: Vec<Problem>) -> String {
 }
 
 /// Returns the jobs `a`, `b` and so on. Each fails on a node of its own, and begins at one of these seconds.
-fn failing(error: &str, seconds: &[u64]) -> Vec<Problem> {
+fn failing(error: &str, seconds: &[u64]) -> Vec<ProblemRecord> {
     let jobs = ["a", "b", "c", "d"].into_iter().zip(seconds);
     jobs.map(|(job, second)| failure(job, *second, job, error, Vec::new())).collect()
 }
@@ -42,8 +44,8 @@ fn unreachable(host: &str) -> String {
 }
 
 /// Returns a node of a cluster of 20 that goes down. `rack` is a trait that it shares with three others.
-fn silent_node(name: &str, pool: &str, rack: &str) -> Problem {
-    let mut problem = Problem::new("node_down", ProblemObject::Node, &global(name), moment(100));
+fn silent_node(name: &str, pool: &str, rack: &str) -> ProblemRecord {
+    let mut problem = ProblemRecord::new(CheckId::NodeDown, ProblemObject::Node, &global(name), moment(100));
     problem.id = name.to_owned();
     problem.evidence.nodes.push(name.to_owned());
     let traits = vec![NodeTrait { text: format!("meta.rack = {rack}"), nodes: 4 }];

@@ -7,17 +7,14 @@ use crate::cluster::health::thresholds::REPORT_DELAY;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::evidence::CauseEvidence;
-use crate::doctor::checks::CheckId;
+
 use crate::doctor::cluster::errors::FailureReason;
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 
 /// A client checks its drivers only twice a minute, so its tasks can fail before it reports why.
-pub fn add_late_reports(problems: &mut [Problem]) {
+pub fn add_late_reports(problems: &mut [ProblemRecord]) {
     let mut reports = HashMap::<String, Vec<Candidate>>::default();
-    for problem in problems
-        .iter()
-        .filter(|problem| CheckId::named(&problem.check).is_some_and(|check| check.info().is_reported_late))
-    {
+    for problem in problems.iter().filter(|problem| problem.check.info().is_some_and(|check| check.is_reported_late)) {
         if let (Some(node), Some(cause)) = (problem.evidence.nodes.first(), &problem.cause) {
             reports.entry(node.clone()).or_default().extend(Candidate::of_cause(cause, CauseEvidence::ReportedLate));
         }

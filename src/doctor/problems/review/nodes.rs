@@ -5,13 +5,13 @@ use std::sync::Arc;
 use foldhash::HashSet;
 
 use crate::doctor::checks::CheckFamily;
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::types::terms::ProblemObject;
 
 /// A job that cannot be placed may wait for any node. Another job misses the node whose loss is its cause or suspect.
-pub fn withdraw_all_clears(problems: &mut [Problem]) {
+pub fn withdraw_all_clears(problems: &mut [ProblemRecord]) {
     let jobs = problems.iter().filter(|problem| problem.open && problem.object_kind == ProblemObject::Job);
-    let stages: Vec<_> = jobs.flat_map(Problem::stage_facts).collect();
+    let stages: Vec<_> = jobs.flat_map(ProblemRecord::stage_facts).collect();
     let is_any_unplaced =
         stages.iter().any(|stage| stage.symptom.check().info().family == CheckFamily::FailedPlacement);
     let blamed: HashSet<_> = stages.iter().filter_map(|stage| Some(stage.cause()?.index)).collect();
@@ -21,7 +21,6 @@ pub fn withdraw_all_clears(problems: &mut [Problem]) {
             && let Some(stage) = facts.stages.first_mut()
         {
             stage.symptom.withdraw_all_clear();
-            node.word();
         }
     }
 }

@@ -6,7 +6,7 @@ use crate::cluster::health::thresholds::UNRELATED_FAILURES;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::cluster::errors::{ErrorKind, ExternalSystem, FailureReason};
 use crate::doctor::problems::facts::StageFacts;
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::types::JobKey;
 
 /// A failed request to an outside system, for which no act is to blame.
@@ -19,7 +19,7 @@ struct UnexplainedRequest {
 }
 
 impl UnexplainedRequest {
-    fn of(problem: &Problem, stage: &StageFacts) -> Option<Self> {
+    fn of(problem: &ProblemRecord, stage: &StageFacts) -> Option<Self> {
         let kind = stage.details.error_kind.filter(|kind| kind.system().is_some())?;
         let is_general = kind.is_outside_fault() || kind.reason == FailureReason::Waiting;
         (is_general && stage.cause().is_none() && !problem.never_worked).then(|| UnexplainedRequest {
@@ -51,7 +51,7 @@ impl UnexplainedRequest {
 }
 
 /// A system that is down or refuses everybody also fails a request for a new name, so such an error proves nothing then.
-pub fn weigh_failing_systems(problems: &mut [Problem]) {
+pub fn weigh_failing_systems(problems: &mut [ProblemRecord]) {
     let mut requests = Vec::new();
     for problem in problems.iter() {
         requests.extend(problem.stage_facts().filter_map(|stage| UnexplainedRequest::of(problem, stage)));

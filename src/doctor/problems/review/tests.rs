@@ -2,12 +2,13 @@ use super::*;
 use crate::doctor::causes::cause::CauseBasis::{self, Proven, Suspected};
 use crate::doctor::causes::decision::tests::candidate;
 use crate::doctor::causes::evidence::CauseEvidence::*;
+use crate::doctor::checks::CheckId;
 use crate::doctor::problems::samples::{EXIT, RARE_EXIT, deployed, failure, moment};
 
 const MESSAGE: &str = "failed to set up the network";
 
 /// Returns the basis of the first problem's cause, and checks that the review can be repeated and taken back.
-fn basis_of_first(original: &[Problem]) -> Option<CauseBasis> {
+fn basis_of_first(original: &[ProblemRecord]) -> Option<CauseBasis> {
     let mut problems = original.to_vec();
     review(&mut problems);
     let mut again = problems.clone();
@@ -71,7 +72,7 @@ fn a_dead_driver_explains_the_failures_shortly_before_its_report() {
         let mut report = candidate(reported, &[SetState]);
         report.act.time = moment(reported).time;
         let broken =
-            Problem { check: "driver_unhealthy".to_owned(), ..failure(node, reported, node, "", vec![report]) };
+            ProblemRecord { check: CheckId::DriverUnhealthy.into(), ..failure(node, reported, node, "", vec![report]) };
         assert_eq!(
             basis_of_first(&[failure("web", 100, "birch", error, Vec::new()), broken]),
             expected,

@@ -1,6 +1,6 @@
 //! Joins the problems that a run has found to the ledger's, for one key. Nothing here reads or writes the ledger.
 
-use crate::doctor::{Mark, Problem};
+use crate::doctor::{Mark, ProblemRecord};
 use crate::ledger::writer::problem_rows::ProblemRow;
 use crate::types::Index;
 
@@ -17,7 +17,7 @@ pub(super) struct MergeBoundary {
 
 impl MergeBoundary {
     /// In a gap, a problem can have ended and come back for another reason.
-    fn can_be_crossed_by(self, later: &Problem) -> bool {
+    fn can_be_crossed_by(self, later: &ProblemRecord) -> bool {
         self.gap_after.is_none_or(|last_known| !later.has_cause_after(last_known))
     }
 }
@@ -106,11 +106,11 @@ fn sequel(earlier: &ProblemRow, due: &[ProblemRow], start: MergeBoundary) -> Seq
 }
 
 /// Makes a new problem of the part after the run's end, unless later runs only remembered the problem.
-fn remainder(problem: Problem, end: MergeBoundary) -> Option<ProblemRow> {
+fn remainder(problem: ProblemRecord, end: MergeBoundary) -> Option<ProblemRow> {
     if !problem.has_symptom_after(end.idx) {
         return None;
     }
-    let problem = Problem { id: String::new(), since: end.end, cause: None, ..problem };
+    let problem = ProblemRecord { id: String::new(), since: end.end, cause: None, ..problem };
     Some(ProblemRow { id: None, found: end.idx, problem })
 }
 
@@ -173,7 +173,9 @@ mod tests {
     fn a_problem_that_ended_in_a_gap_begins_again_only_if_a_later_run_saw_it() {
         for (check, expected) in [("unplaceable", &["5..15", "30.."][..]), ("stopped_in_bulk", &["5..15"])] {
             let mut chain = ProblemChain { stored: vec![row(Some(1), 5, Some(4))], due: Vec::new() };
-            chain.stored[0].problem.check = check.to_owned();
+            let mut problem = serde_json::to_value(&chain.stored[0].problem).unwrap();
+            problem["check"] = check.into();
+            chain.stored[0].problem = serde_json::from_value(problem).unwrap();
             let start = boundary(15, Some(10));
             chain.join_start(start);
             assert!(chain.join_end(start, boundary(30, Some(20))) == LaterRows::Refuted);

@@ -21,7 +21,7 @@ use rusqlite::{Connection, Result as Sqlite};
 
 use super::chain::{LaterRows, MergeBoundary, ProblemChain};
 use super::unseen::{ProblemForecast, UnseenProblems};
-use crate::doctor::{Mark, Problem, ProblemKey};
+use crate::doctor::{Mark, ProblemKey, ProblemRecord};
 use crate::ledger::reader::gaps::state_before;
 use crate::ledger::reader::problems::mark;
 use crate::ledger::sql::{CachedQueries, indexes};
@@ -48,7 +48,7 @@ impl MergedObjects {
 /// Replaces the problems after the entry `from`, up to the run's end.
 pub(super) fn merge(
     run: &Run<'_>,
-    problems: &[Problem],
+    problems: &[ProblemRecord],
     from: Index,
     objects: &MergedObjects,
     forecast: ProblemForecast<'_>,
@@ -100,7 +100,12 @@ fn read_rows(conn: &Connection, first: Index, last: Index, objects: &MergedObjec
     Ok(rows.into_iter().flatten().collect())
 }
 
-fn chains(stored: Vec<ProblemRow>, problems: &[Problem], from: Index, objects: &MergedObjects) -> Vec<ProblemChain> {
+fn chains(
+    stored: Vec<ProblemRow>,
+    problems: &[ProblemRecord],
+    from: Index,
+    objects: &MergedObjects,
+) -> Vec<ProblemChain> {
     let mut chains: HashMap<ProblemKey, ProblemChain> = HashMap::new();
     for row in stored {
         chains.entry(current_key(&row.problem, problems)).or_default().stored.push(row);
@@ -113,7 +118,7 @@ fn chains(stored: Vec<ProblemRow>, problems: &[Problem], from: Index, objects: &
 }
 
 /// What an older schema stored as a problem of its own can now be a stage of an outage, which has another key.
-fn current_key(stored: &Problem, found: &[Problem]) -> ProblemKey {
+fn current_key(stored: &ProblemRecord, found: &[ProblemRecord]) -> ProblemKey {
     if stored.links.facts.is_some() {
         return stored.key();
     }

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use rusqlite::{Connection, Result as Sqlite, params};
 
-use crate::doctor::{EndingSign, Problem};
+use crate::doctor::{EndingSign, ProblemRecord};
 use crate::ledger::sql::{CachedQueries, index, indexes, stored};
 use crate::types::Index;
 
@@ -100,8 +100,13 @@ const VOTER_CHANGES: &str = "
 
 /// Returns the first entry after `after` that has this sign. For [`EndingSign::AnyState`], that is the next entry,
 /// whether or not the ledger has its state.
-pub(super) fn find(conn: &Connection, sign: EndingSign, problem: &Problem, after: Index) -> Sqlite<Option<Index>> {
-    let Problem { namespace, object: job, .. } = problem;
+pub(super) fn find(
+    conn: &Connection,
+    sign: EndingSign,
+    problem: &ProblemRecord,
+    after: Index,
+) -> Sqlite<Option<Index>> {
+    let ProblemRecord { namespace, object: job, .. } = problem;
     let idx = stored(after);
     match sign {
         EndingSign::AnyState => Ok(Some(after.next())),
@@ -129,6 +134,11 @@ pub(super) fn find(conn: &Connection, sign: EndingSign, problem: &Problem, after
 }
 
 /// Returns the first index between `after` and `before` at which the problem's job is known to be gone.
-pub(super) fn job_gone(conn: &Connection, problem: &Problem, after: Index, before: Index) -> Sqlite<Option<Index>> {
+pub(super) fn job_gone(
+    conn: &Connection,
+    problem: &ProblemRecord,
+    after: Index,
+    before: Index,
+) -> Sqlite<Option<Index>> {
     conn.find_index(JOB_GONE, params![stored(after), problem.namespace, problem.object, stored(before)])
 }

@@ -11,7 +11,7 @@ use rusqlite::{Result as Sqlite, params};
 use super::chain::{MergeBoundary, ProblemChain};
 use super::signs;
 use crate::cluster::health::thresholds::COLLECTED_JOB_MEMORY;
-use crate::doctor::{EndingSign, Mark, Problem};
+use crate::doctor::{EndingSign, Mark, ProblemRecord};
 use crate::ledger::reader::problems::{last_dated, mark};
 use crate::ledger::sql::{CachedQueries, stored};
 use crate::ledger::writer::problem_rows::ProblemRow;
@@ -19,13 +19,13 @@ use crate::ledger::writer::run::{NEVER, Run};
 use crate::types::Index;
 
 /// Returns the run's problems as they would be if this much time passed without an entry.
-pub(crate) type ProblemForecast<'f> = &'f dyn Fn(Duration) -> Vec<Problem>;
+pub(crate) type ProblemForecast<'f> = &'f dyn Fn(Duration) -> Vec<ProblemRecord>;
 
 pub(super) struct UnseenProblems<'r> {
     run: &'r Run<'r>,
     forecast: ProblemForecast<'r>,
     /// The forecast for the time of each entry that was asked about.
-    forecasts: HashMap<Index, Vec<Problem>>,
+    forecasts: HashMap<Index, Vec<ProblemRecord>>,
 }
 
 impl<'r> UnseenProblems<'r> {
@@ -52,7 +52,7 @@ impl<'r> UnseenProblems<'r> {
     }
 
     /// Returns the first stored problem with the same key that was found after `after`, and began before `ended`.
-    fn noticed_later(&self, problem: &Problem, after: Index, ended: Index) -> Sqlite<Option<ProblemRow>> {
+    fn noticed_later(&self, problem: &ProblemRecord, after: Index, ended: Index) -> Sqlite<Option<ProblemRow>> {
         let sql = "SELECT id, found_idx, json FROM problem WHERE object = ? AND found_idx > ? AND idx < ?
                     ORDER BY found_idx";
         let rows =
@@ -62,7 +62,7 @@ impl<'r> UnseenProblems<'r> {
 
     /// Returns the entry by which the problem had ended, or `None` if it is open at the ledger's end. If it is open
     /// although its job was collected, this records the collection in `problem`.
-    fn follow_to_end(&mut self, problem: &mut Problem) -> Sqlite<Option<Index>> {
+    fn follow_to_end(&mut self, problem: &mut ProblemRecord) -> Sqlite<Option<Index>> {
         let conn = self.run.conn();
         let run_end = self.run.ranges.end;
         let ended = self.end_after(problem, run_end)?;
@@ -85,7 +85,7 @@ impl<'r> UnseenProblems<'r> {
     }
 
     /// Returns the first entry after `after` at which good news or time has ended the problem.
-    fn end_after(&mut self, problem: &Problem, after: Index) -> Sqlite<Option<Index>> {
+    fn end_after(&mut self, problem: &ProblemRecord, after: Index) -> Sqlite<Option<Index>> {
         let mut entries = Vec::new();
         for sign in problem.ending_signs() {
             if sign == EndingSign::AnyState {
@@ -99,7 +99,7 @@ impl<'r> UnseenProblems<'r> {
     }
 
     /// Bisects the entries up to `last` for the first one whose time alone ends the problem.
-    fn expired_by(&mut self, problem: &Problem, last: Index) -> Sqlite<Option<Index>> {
+    fn expired_by(&mut self, problem: &ProblemRecord, last: Index) -> Sqlite<Option<Index>> {
         let run_end = mark(self.run.conn(), self.run.ranges.end)?;
         if self.is_open_at(problem, last, run_end)? {
             return Ok(None);
@@ -113,7 +113,7 @@ impl<'r> UnseenProblems<'r> {
         Ok(Some(ended))
     }
 
-    fn is_open_at(&mut self, problem: &Problem, entry: Index, run_end: Mark) -> Sqlite<bool> {
+    fn is_open_at(&mut self, problem: &ProblemRecord, entry: Index, run_end: Mark) -> Sqlite<bool> {
         // The bisection needs a time that never goes back, even in a gap.
         let then = last_dated(self.run.conn(), entry)?;
         // The forecast knows only of a collection that this run has seen.

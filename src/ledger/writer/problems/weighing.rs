@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use rusqlite::{Connection, Result as Sqlite};
 
-use crate::doctor::{Problem, final_pass};
+use crate::doctor::{ProblemRecord, final_pass};
 use crate::ledger::reader::problems::problem_at;
 use crate::ledger::sql::{CachedQueries, index, stored};
 use crate::ledger::writer::problem_rows::{ProblemRow, delete_problem, insert_problem};
@@ -14,13 +14,13 @@ const WEIGHED_ROWS: usize = 100;
 
 /// The ended problems that the last commit read, by their JSON. The next commit mostly reads the same rows.
 #[derive(Default)]
-pub(super) struct EndedProblems(HashMap<String, Problem>);
+pub(super) struct EndedProblems(HashMap<String, ProblemRecord>);
 
 impl EndedProblems {
     /// Weighs the problems with those that the ledger has closed by the entry `from`, and saves the changed causes.
-    pub fn weigh_with(&mut self, conn: &Connection, problems: &mut Vec<Problem>, from: Index) -> Sqlite<()> {
+    pub fn weigh_with(&mut self, conn: &Connection, problems: &mut Vec<ProblemRecord>, from: Index) -> Sqlite<()> {
         let mut ended = Vec::new();
-        if problems.iter().any(Problem::bears_on_others) {
+        if problems.iter().any(ProblemRecord::bears_on_others) {
             ended = self.read_latest(conn, from)?;
             ended.retain(|row| problems.iter().all(|own| own.id != row.problem.id));
         }
