@@ -222,3 +222,27 @@ pub(crate) enum GateTopic {
     OlderRuns,
     Other,
 }
+
+impl AllocProgress {
+    pub(super) fn is_live(self) -> bool {
+        use AllocProgress::{AwaitingTemplate, BetweenRuns, Running, Starting};
+        matches!(self, Starting | AwaitingTemplate | Running | BetweenRuns)
+    }
+}
+
+impl CheckFacts {
+    pub(super) fn is_unknown(self) -> bool {
+        matches!(self, CheckFacts::Unread | CheckFacts::Unreadable | CheckFacts::Unlisted)
+    }
+
+    /// Returns true if the results were read, and a check does not pass.
+    pub(super) fn is_unsound(self) -> bool {
+        matches!(self, CheckFacts::Pending | CheckFacts::Failing)
+    }
+}
+
+impl DeploymentProgress {
+    pub(super) fn is_failure(self) -> bool {
+        matches!(self, DeploymentProgress::Failed | DeploymentProgress::RolledBack)
+    }
+}

@@ -1,7 +1,8 @@
 //! Words the states of the gate.
 
 use super::moment::{CheckFacts, DeploymentProgress};
-use super::rules::{GateCaveats, GateFailure, GateState, GateStep, GateWait, LaterVersion};
+use super::rules::GateStep;
+use super::state::{GateCaveats, GateFailure, GateState, GateWait, LaterVersion};
 use crate::cluster::health::thresholds::GATE_WATCH;
 use crate::cluster::words::{counted, joined};
 use crate::doctor::view::gate_verdict::{GateOutcome, GateVerdict};

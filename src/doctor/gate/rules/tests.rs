@@ -1,14 +1,22 @@
 //! There is a test for each row of "What passes" in `docs/ci.md`, and for the rarer cases.
 //! The deploy is version 1, in entry 100, at second 0.
 
-use super::AllocProgress::*;
+use jiff::Timestamp;
+
 use super::GateState::{Failed, Passed, Unknown};
-use super::VersionOrigin::{Rollback, Scaling, Update};
+
 use super::*;
 use crate::cluster::health::Mark;
 use crate::cluster::health::runs::{RunEnd, RunOutcome};
-use crate::cluster::health::traces::Reschedule;
+use crate::cluster::health::traces::{GroupPast, Reschedule};
+use crate::doctor::gate::moment::AllocProgress::*;
+use crate::doctor::gate::moment::VersionOrigin::{Rollback, Scaling, Update};
+use crate::doctor::gate::moment::*;
 use crate::doctor::gate::reading::last_series;
+use crate::doctor::gate::state::LaterVersion;
+use crate::doctor::gate::submission::SubmissionReceipt;
+use crate::fsm::id::Id;
+use crate::types::Index;
 
 const PASSED: GateState = Passed(GateCaveats {
     is_untried: false,
