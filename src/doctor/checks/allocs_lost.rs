@@ -5,9 +5,11 @@ use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AllocsLost {
+    /// How many allocations were lost.
     count: usize,
+    /// The names of their nodes.
     nodes: NameList,
-    /// The nodes are disconnected, so the allocations may still run.
+    /// True if the nodes are only disconnected, so that the allocations may still run.
     is_disconnected: bool,
 }
 
@@ -33,7 +35,7 @@ impl Check for AllocsLost {
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        // A system job belongs only on the nodes that are there.
+        // A system job does not belong on a node that is gone, so it loses nothing with it.
         let is_lost = |status: ClientStatus| status.is_out_of_contact() && !job.is_on_every_node();
         let lost = job.unsettled().iter().copied().filter(|alloc| is_lost(alloc.row.client_status()));
         // A replacement that waits for a template has a problem of its own.
@@ -53,9 +55,12 @@ impl Check for AllocsLost {
             // A job can forbid the replacement of a disconnected allocation, and then nothing waits for a node.
             let given_up: Vec<_> =
                 lost.iter().copied().filter(|alloc| alloc.row.client_status() == ClientStatus::Lost).collect();
-            let reaction = match first.row.client_status() {
-                ClientStatus::Disconnected => Some(NomadReaction::AwaitsClient),
-                _ => (!job.is_replaced(first) && job.tracked.unplaced.is_none()).then_some(NomadReaction::LeavesLost),
+            let reaction = if first.row.client_status() == ClientStatus::Disconnected {
+                Some(NomadReaction::AwaitsClient)
+            } else if !job.is_replaced(first) && job.tracked.unplaced.is_none() {
+                Some(NomadReaction::LeavesLost)
+            } else {
+                None
             };
             Diagnosis::new(first.tracked.changed, symptom)
                 .decided_by(reaction.and_then(|reaction| job.setting_of(first, reaction)))

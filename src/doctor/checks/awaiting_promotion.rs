@@ -32,18 +32,20 @@ impl Check for AwaitingPromotion {
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        let last = job.deployments().pop().filter(|last| awaits_promotion(last))?;
+        let deployment = job.deployments().pop().filter(|deployment| awaits_promotion(deployment))?;
         found(move || {
-            let own =
-                job.unsettled().iter().filter(|alloc| alloc.row.deployment_id == last.id && !alloc.row.is_terminal());
-            let canaries: Vec<_> = own.filter(|alloc| alloc.row.health.is_some_and(|health| health.canary)).collect();
+            let is_live_canary = |alloc: &&CheckedAlloc<'_>| {
+                alloc.row.deployment_id == deployment.id && !alloc.row.is_terminal() && alloc.is_canary()
+            };
+            let canaries: Vec<_> = job.unsettled().iter().filter(is_live_canary).collect();
+            // The wait began when the last canary became healthy.
             let since = canaries.iter().filter_map(|alloc| alloc.tracked.healthy).max_by_key(|at| at.index);
-            let symptom = AwaitingPromotion { version: last.job_version, canaries: canaries.len() };
+            let symptom = AwaitingPromotion { version: deployment.job_version, canaries: canaries.len() };
             Diagnosis::new(since.unwrap_or(job.cluster.by_now()), symptom)
                 .decided_by(canaries.iter().find_map(|alloc| job.setting_of(**alloc, NomadReaction::AwaitsPromotion)))
-                .about(job, JobCauseQuery::Promotion(last))
+                .about(job, JobCauseQuery::Promotion(deployment))
                 .in_allocs(canaries.iter().map(|alloc| alloc.row))
-                .in_deployment(last)
+                .in_deployment(deployment)
         })
     }
 

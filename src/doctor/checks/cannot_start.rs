@@ -29,11 +29,8 @@ impl Check for CannotStart {
             job.failing_tasks().iter().copied().filter(|failing| failing.run.failure.is_at_start()).collect();
         let first = *tasks.first()?;
         found(move || {
-            job.diagnose_failures(
-                first,
-                &tasks,
-                CannotStart { failure: first.facts(), scope: job.scope_of(first, &tasks) },
-            )
+            let symptom = CannotStart { failure: first.facts(), scope: job.scope_of(first, &tasks) };
+            job.diagnose_failures(first, &tasks, symptom)
         })
     }
 

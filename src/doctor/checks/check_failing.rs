@@ -25,6 +25,7 @@ impl Check for CheckFailing {
         let first = *allocs.first()?;
         let check = UnsoundCheck::of(job, &allocs)?;
         found(move || {
+            // An allocation that passed its deployment stays healthy for Nomad, which a setting explains.
             let healthy = allocs.iter().find(|alloc| check.kind.is_about_job() && alloc.is_healthy() == Some(true));
             job.diagnose_checks(first, &allocs, CheckFailing(check))
                 .effect(SymptomEffect::Stuck)

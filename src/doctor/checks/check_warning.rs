@@ -32,7 +32,9 @@ impl Check for CheckWarning {
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+        // Only a running cluster has the results of health checks.
         job.cluster.health.live_checks.as_ref()?;
+        // The check `check_failing` reports a failure in a group that is short of allocations.
         let is_minor = |alloc: &CheckedAlloc<'e>| match alloc.tracked.check_health {
             CheckHealth::Starting | CheckHealth::Doubtful => false,
             CheckHealth::Failing => alloc.tracked.phase == Some(AllocPhase::Failing) && !job.is_group_short(*alloc),
@@ -87,14 +89,18 @@ fn failing_in_new_version<'e>(job: &CheckedJob<'e>) -> Vec<CheckedAlloc<'e>> {
     let (mut new, others): (Vec<_>, Vec<_>) =
         current.partition(|alloc| alloc.tracked.check_health == CheckHealth::Starting);
     new.retain(|alloc| {
-        let worst = job.check_results(*alloc).and_then(|checks| checks.unsound().next());
-        // Consul calls a check critical before it has run.
-        let has_had_time =
-            alloc.tracked.running_since().is_some_and(|at| job.cluster.has_passed(TIME_TO_PASS_CHECKS, at));
-        worst.is_some_and(|check| {
-            check.is_fatal() && (has_had_time || check.http_code.is_some() || !check.response.is_empty())
-        }) && !has_failing_task(alloc)
-            && others.iter().all(|other| other.row.task_group != alloc.row.task_group)
+        let is_alone = others.iter().all(|other| other.row.task_group != alloc.row.task_group);
+        has_failed_check(job, *alloc) && !has_failing_task(alloc) && is_alone
     });
     new
+}
+
+/// Returns true if a health check of a new allocation has run and failed. Consul also calls a check critical before it
+/// has run, so that needs an answer or enough time.
+fn has_failed_check<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> bool {
+    let worst = job.check_results(alloc).and_then(|checks| checks.unsound().next());
+    let has_had_time = alloc.tracked.running_since().is_some_and(|at| job.cluster.has_passed(TIME_TO_PASS_CHECKS, at));
+    worst.is_some_and(|check| {
+        check.is_fatal() && (has_had_time || check.http_code.is_some() || !check.response.is_empty())
+    })
 }

@@ -4,6 +4,7 @@ use super::*;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ChecksFailed {
+    /// The short IDs of the allocations.
     allocs: NameList,
     /// The nodes on which a system job has the symptom.
     #[serde(default, skip_serializing_if = "Option::is_none")]

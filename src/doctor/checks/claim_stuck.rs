@@ -11,9 +11,11 @@ use crate::fsm::table::global;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ClaimStuck {
+    /// The allocation that holds the claim.
     holder: VolumeHolder,
     /// The client status of the holder; `None` if it is gone.
     status: Option<String>,
+    /// How many entries have tried to release the claim.
     releases: usize,
     #[serde(default)]
     controller: Option<AwaitedController>,
@@ -23,18 +25,22 @@ pub struct ClaimStuck {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct AwaitedController {
     plugin: String,
+    /// The jobs that provide the controller.
     jobs: NameList,
-    /// False if the log does not show how far the release has come.
+    /// True if the node has already detached the volume. If it is false, the log does not show how far the release has
+    /// come.
     is_last_step: bool,
 }
 
 impl AwaitedController {
+    /// Returns `None` if the plugin has no controller, or if the release is known not to wait for it.
     fn of(volume: &Volume, claim: &TrackedClaim, cluster: &ClusterView<'_>) -> Option<Self> {
         let plugin = cluster.state.as_far_as_known(|| cluster.plugin_of(volume));
         let is_required = plugin.map_or(volume.plugin.controller_required, |plugin| plugin.controller_required);
         // Only the log counts here, because neither a printed state nor the API shows the step of a release.
         let is_last_step = claim.detached == Some(ClaimState::NodeDetached);
-        if !is_required || !(is_last_step || (claim.releases == 0 && claim.taken.or_earlier)) {
+        let is_step_unknown = claim.releases == 0 && claim.taken.or_earlier;
+        if !is_required || !(is_last_step || is_step_unknown) {
             return None;
         }
         let plugin = volume.plugin_id.to_string();
@@ -79,15 +85,12 @@ impl Check for ClaimStuck {
                 ClaimStuck { holder: claim.holder(id, cluster), status, releases: claim.releases, controller };
             let mut diagnosis = Diagnosis::new(since, symptom).effect(SymptomEffect::Stuck).magnitude(claim.releases);
             diagnosis.cause_query = CauseQuery::Claim(key, id, claim);
-            diagnosis.finding.evidence.allocations.extend(stuck.iter().map(|(id, _)| id.to_string()));
-            diagnosis
-                .finding
-                .evidence
-                .nodes
-                .extend(stuck.iter().filter_map(|(_, claim)| claim.node.as_ref()).map(ToString::to_string));
-            let plugin = Some(global(&volume.plugin_id))
-                .filter(|plugin| cluster.tracker.storage.unhealthy_plugins.contains_key(plugin));
-            diagnosis.needing(ProblemObject::Plugin, plugin.map(|plugin| plugin.id.to_string()))
+            let evidence = &mut diagnosis.finding.evidence;
+            evidence.allocations.extend(stuck.iter().map(|(id, _)| id.to_string()));
+            evidence.nodes.extend(stuck.iter().filter_map(|(_, claim)| claim.node.as_ref()).map(ToString::to_string));
+            let is_plugin_unhealthy =
+                cluster.tracker.storage.unhealthy_plugins.contains_key(&global(&volume.plugin_id));
+            diagnosis.needing(ProblemObject::Plugin, is_plugin_unhealthy.then(|| volume.plugin_id.to_string()))
         })
     }
 

@@ -12,7 +12,7 @@ pub struct CrashLoop {
     restarts: u64,
     /// The failures in a row, in this allocation and those before it.
     failures: usize,
-    /// The job has other allocations, whose restarts are not counted.
+    /// True if the job has other allocations, whose restarts are not counted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     has_other_allocs: bool,
 }
@@ -66,6 +66,7 @@ impl Check for CrashLoop {
     }
 
     fn reason(&self, wording: Wording) -> Option<String> {
+        // The restarts of one allocation leave out the failures of those that it has replaced.
         let often = if self.restarts.saturating_add(1) < self.failures as u64 {
             format!("{} failures in a row", self.failures)
         } else {
@@ -93,6 +94,7 @@ impl Check for CrashLoop {
     }
 }
 
+/// Returns true if a task that had started has failed more than once in a row, and Nomad will try it again.
 pub fn is_looping<'e>(job: &CheckedJob<'e>, failing: &FailingTask<'e>) -> bool {
     failing.run.count > 1 && !failing.run.failure.is_at_start() && job.will_retry(failing.alloc)
 }

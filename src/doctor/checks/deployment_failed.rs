@@ -16,7 +16,7 @@ use crate::fsm::row::Deployment;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeploymentFailed {
     deployment: FailedDeployment,
-    /// All wanted allocations work in the version that failed.
+    /// True if all wanted allocations work in the version that failed.
     works_anyway: bool,
 }
 
@@ -25,8 +25,9 @@ pub struct FailedDeployment {
     pub(super) version: u64,
     /// Nomad's reason, such as `progress deadline`.
     reason: String,
+    /// The first task that failed in the deployment.
     failure: Option<FailedTaskFacts>,
-    /// Set only if no task failed.
+    /// An allocation that its client has called unhealthy. It is set only if no task failed.
     unhealthy: Option<UnhealthyAlloc>,
 }
 
@@ -68,7 +69,8 @@ impl Check for DeploymentFailed {
     }
 
     fn words(&self, tense: Tense) -> String {
-        let remark = self.remark(tense).filter(|_| !self.deployment.has_reason());
+        // If there is a reason, the remark follows that.
+        let remark = if self.deployment.has_reason() { None } else { self.remark(tense) };
         format!("{} a failed deployment {}{}", tense.has(), self.deployment, remark.unwrap_or_default())
     }
 
@@ -89,7 +91,7 @@ fn has_only_some_unhealthy(job: &CheckedJob<'_>) -> bool {
         && timeline.groups().iter().all(|group| group.running >= group.wanted && group.capacity().missing() == 0)
 }
 
-/// Garbage collection removes a failed deployment and its unhealthy allocations, and an older version runs on.
+/// Finds a failed deployment that garbage collection has removed, while an older version of the job runs on.
 fn collected<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
     let is_reported = job.open.is_deployment_held || job.open.has_outage || job.is_short();
     if job.tracked.allocs.outdated.is_empty() || job.row.stop || job.row.stable || !job.is_service() || is_reported {
@@ -140,14 +142,14 @@ impl Symptom {
 }
 
 impl DeploymentFailed {
-    /// The clause that ends the sentence if the job works all the same.
+    /// Returns the clause that ends the sentence if the job works all the same.
     fn remark(&self, tense: Tense) -> Option<&'static str> {
         let words = tense.pick("; all its tasks run in that version", "; all its tasks ran in that version");
         self.works_anyway.then_some(words)
     }
 }
 
-/// The client of an allocation of this deployment has called it unhealthy.
+/// Returns true if the allocation belongs to this deployment, and its client has called it unhealthy.
 fn is_unhealthy(alloc: &CheckedAlloc<'_>, deployment: &Deployment) -> bool {
     alloc.row.deployment_id == deployment.id && alloc.row.health.is_some_and(|health| health.healthy == Some(false))
 }
@@ -160,6 +162,7 @@ fn first_failure<'e>(job: &CheckedJob<'e>, failed: &Deployment) -> Option<Failin
 
 impl FailedDeployment {
     pub fn of(job: &CheckedJob<'_>, failed: &Deployment) -> Self {
+        // Nomad writes, for example, `Failed due to progress deadline - rolling back to job version 2`.
         let reason = failed.description.split(" - ").next().unwrap_or_default();
         let reason = reason.trim_start_matches("Failed due to ").trim_start_matches("Deployment ").to_owned();
         let recorded = job.tracked.allocs.first_failure.as_ref().filter(|first| first.deployment == failed.id);
@@ -182,7 +185,7 @@ impl FailedDeployment {
         self.failure.is_some() || self.unhealthy.is_some()
     }
 
-    /// `task app ended with exit code 1`.
+    /// Returns words such as `task app ended with exit code 1`.
     pub(super) fn reason(&self, wording: Wording) -> Option<String> {
         if let Some(failure) = &self.failure {
             return Some(wording.failure(failure));
@@ -192,17 +195,18 @@ impl FailedDeployment {
     }
 }
 
-/// `of version 3 (progress deadline)`.
+/// Displays as `of version 3 (progress deadline)`.
 impl fmt::Display for FailedDeployment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "of version {} ({})", self.version, self.reason)
     }
 }
 
+/// Describes a symptom that began with the failure of this deployment.
 pub fn diagnose<'e>(job: &'e CheckedJob<'e>, failed: &'e Deployment, symptom: impl Into<Symptom>) -> Diagnosis<'e> {
     let cluster = job.cluster;
     let failing = first_failure(job, failed);
-    let is_marked = failed.description.starts_with("Deployment marked");
+    let was_failed_by_request = failed.description.starts_with("Deployment marked");
     let status = cluster.status_change(failed);
     let diagnosis = Diagnosis::new(status.at, symptom)
         .with_counts()
@@ -210,7 +214,7 @@ pub fn diagnose<'e>(job: &'e CheckedJob<'e>, failed: &'e Deployment, symptom: im
         .with_client_error(failing.and_then(|failing| failing.error(job.cluster)))
         .in_allocs(failing.map(|failing| failing.alloc.row))
         .in_deployment(failed);
-    if is_marked {
+    if was_failed_by_request {
         let object = ChangedObject::Deployment { id: failed.id.to_string() };
         // A snapshot has only the last change of the deployment, which can be later than the request.
         let act = (!status.at.or_earlier)
@@ -229,6 +233,7 @@ fn deciding_setting<'e>(
     failing: Option<FailingTask<'e>>,
 ) -> Option<DecidingSetting> {
     let version = job.version(failed.job_version)?;
+    // The group with the most unhealthy allocations has failed the deployment.
     let (group, _) = failed.groups.iter().max_by_key(|(_, group)| (group.unhealthy, Reverse(group.healthy)))?;
     let explain = |reaction| job.setting_of_group(version, group, reaction);
     if rollback_target(failed).is_some() {

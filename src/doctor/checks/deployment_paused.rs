@@ -27,6 +27,7 @@ impl Check for DeploymentPaused {
         found(move || {
             let status = job.cluster.status_change(paused);
             let object = ChangedObject::Deployment { id: paused.id.to_string() };
+            // A snapshot has only the last change of the deployment, which can be later than the pause.
             let act = (!status.at.or_earlier)
                 .then(|| job.cluster.act(status.at, status.by.as_ref(), object, ActChange::Paused));
             Diagnosis::new(status.at, DeploymentPaused { version: paused.job_version })

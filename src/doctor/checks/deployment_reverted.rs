@@ -8,6 +8,7 @@ use crate::fsm::row::Deployment;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeploymentReverted {
+    /// The version that the servers put back.
     stable: u64,
     deployment: FailedDeployment,
     /// The allocations that still run the failed version, if any do.
@@ -15,7 +16,7 @@ pub struct DeploymentReverted {
     remaining: Option<NameList>,
 }
 
-/// The failed deployment whose automatic rollback made the job's current version.
+/// Returns the failed deployment whose automatic rollback made the job's current version.
 pub fn rolled_back<'e>(job: &CheckedJob<'e>) -> Option<&'e Deployment> {
     let is_just_before = |version: u64| version.checked_add(1) == Some(job.row.version);
     let mut deployments = job.deployments().into_iter();
@@ -52,8 +53,8 @@ impl Check for DeploymentReverted {
             Some(deployment) => deployment.is_active(),
             None => job.pending_evals().any(|eval| eval.deployment_id == failed.id),
         };
-        // The rollback repaired an outage, and only waits for its health checks.
-        let is_reported = || job.open.rollback_in_outage.is_some_and(|since| Some(since) == job.deployment_failure());
+        // A rollback that has repaired an outage was reported with it, and now only waits for its health checks.
+        let is_reported = || job.open.rollback_in_outage.is_some_and(|start| job.deployment_failure() == Some(start));
         if !is_under_way || (is_reported() && !job.has_failed_deployment_in_outage()) {
             return None;
         }
@@ -64,12 +65,10 @@ impl Check for DeploymentReverted {
                     && alloc.row.client_status() == ClientStatus::Running
                     && !alloc.row.is_terminal()
             });
-            let remaining = Some(NameList::of(running.map(|alloc| short(&alloc.row.id)))).filter(|ids| !ids.is_empty());
-            deployment_failed::diagnose(
-                job,
-                failed,
-                DeploymentReverted { remaining, ..DeploymentReverted::of(job, failed) },
-            )
+            let ids = NameList::of(running.map(|alloc| short(&alloc.row.id)));
+            let remaining = (!ids.is_empty()).then_some(ids);
+            let symptom = DeploymentReverted { remaining, ..DeploymentReverted::of(job, failed) };
+            deployment_failed::diagnose(job, failed, symptom)
         })
     }
 

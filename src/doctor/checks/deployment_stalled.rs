@@ -12,16 +12,18 @@ use crate::fsm::row::{Deployment, DeploymentGroup};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeploymentStalled {
     version: u64,
-    /// The deployment follows one that stalled too. Only the ledgers of 0.8.0 and earlier say so.
+    /// True if the deployment follows one that stalled too. Only the ledgers of 0.8.0 and earlier say so.
     #[serde(default)]
     is_retry: bool,
     reason: StallReason,
     healthy: i64,
+    /// How many allocations must be healthy before the deployment can go on.
     wanted: i64,
     /// How many allocations still run an older version.
     outdated: usize,
 }
 
+/// What the deployment waits for. Each `alloc` is the short ID of the allocation that has waited longest.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum StallReason {
@@ -52,10 +54,16 @@ impl Check for DeploymentStalled {
             .active_deployment()
             .filter(|last| last.status() == DeploymentStatus::Running && !job.is_explained.get())?;
         let stall = Stall::of(job, deployment);
-        if !job.cluster.has_passed(WARN_AFTER.max(stall.probation.saturating_add(TIME_TO_PASS_CHECKS)), stall.began) {
+        if !job
+            .cluster
+            .has_passed(WARN_AFTER.max(stall.min_healthy_time.saturating_add(TIME_TO_PASS_CHECKS)), stall.began)
+        {
             return None;
         }
-        let (healthy, wanted) = Some(progress(deployment, job.cluster)).filter(|(healthy, wanted)| healthy < wanted)?;
+        let Progress { healthy, wanted } = Progress::of(deployment, job.cluster);
+        if healthy >= wanted {
+            return None;
+        }
         found(move || {
             let oldest = stall.oldest;
             let is_new = stall.has_just_started();
@@ -69,7 +77,7 @@ impl Check for DeploymentStalled {
                 .decided_by(oldest.and_then(|alloc| job.setting_of(alloc, NomadReaction::AwaitsHealth)))
                 .effect_if(
                     !stall.is_manual && !is_new,
-                    SymptomEffect::Delay { since: stall.began, expected: stall.probation },
+                    SymptomEffect::Delay { since: stall.began, expected: stall.min_healthy_time },
                 )
                 .magnitude(usize::from(!is_new))
                 .about(job, oldest.map_or(JobCauseQuery::Placement, JobCauseQuery::Delay))
@@ -112,12 +120,15 @@ impl Check for DeploymentStalled {
 /// What a running deployment waits for.
 struct Stall<'e> {
     job: &'e CheckedJob<'e>,
-    /// Its live allocations that are not healthy, and the one that has waited longest.
+    /// The live allocations of the deployment that are not healthy.
     waiting: Vec<CheckedAlloc<'e>>,
+    /// The one of them that has waited longest.
     oldest: Option<CheckedAlloc<'e>>,
+    /// Since when the deployment has made no progress.
     began: Mark,
-    /// The job itself can ask for a long time without a health report, or for one by hand.
-    probation: SignedDuration,
+    /// The group's `min_healthy_time`, during which no report of health is due.
+    min_healthy_time: SignedDuration,
+    /// True if somebody has to mark the allocations as healthy.
     is_manual: bool,
 }
 
@@ -135,24 +146,20 @@ impl<'e> Stall<'e> {
         };
         let waiting: Vec<_> = job.unsettled().iter().copied().filter(is_unhealthy).collect();
         let oldest = waiting.iter().copied().min_by_key(|alloc| joined(alloc).index);
-        let earlier = oldest.as_ref().map(joined).filter(|joined| joined.index <= rollout.progressed.index);
+        // An allocation can have been waiting since before the last progress of the others.
+        let waiting_since = oldest.as_ref().map(joined).filter(|joined| joined.index <= rollout.progressed.index);
+        let mut began = waiting_since.unwrap_or(rollout.progressed);
+        // An open stall keeps its start.
+        if let Some(earliest) = job.open.stalled_since.or_else(|| end_of_other_waits(job, oldest)) {
+            began = began.max_by_entry(earliest);
+        }
         let group = oldest.and_then(|alloc| needs.group(&alloc.row.task_group));
-        let (probation, is_manual) = group
-            .map(|group| (SignedDuration::from_nanos(group.min_healthy_time), group.has_manual_health))
-            .unwrap_or_default();
-        // A long outage does not count as a stall. An open stall keeps its start.
-        let recovery = job.tracked.timeline.outage().and_then(|outage| {
-            Some(outage.recovery?.at).filter(|at| at.elapsed(outage.since) > Some(TIME_TO_PASS_CHECKS))
-        });
-        // The time in which an allocation could not be placed is not a stall either.
-        let is_first_attempt = |alloc: &CheckedAlloc<'_>| job.reschedule_times(*alloc).is_empty();
-        let placed = oldest.filter(is_first_attempt).map(|alloc| alloc.tracked.placed);
-        let floor = job.open.stalled_since.or(recovery.into_iter().chain(placed).reduce(Mark::max_by_entry));
-        let began = floor.into_iter().fold(earlier.unwrap_or(rollout.progressed), Mark::max_by_entry);
-        Stall { job, waiting, oldest, began, probation, is_manual }
+        let min_healthy_time = SignedDuration::from_nanos(group.map_or(0, |group| group.min_healthy_time));
+        let is_manual = group.is_some_and(|group| group.has_manual_health);
+        Stall { job, waiting, oldest, began, min_healthy_time, is_manual }
     }
 
-    /// Up to the start of its first allocation, the deployment was like any other.
+    /// Returns the start of the problem. Until its first allocation had started, the deployment was like any other.
     fn since(&self) -> Mark {
         let working = self.oldest.filter(|alloc| alloc.tracked.phase == Some(AllocPhase::Working));
         let is_first = |start: &Mark| {
@@ -161,7 +168,7 @@ impl<'e> Stall<'e> {
         working.map(|alloc| alloc.tracked.changed).filter(is_first).unwrap_or(self.began)
     }
 
-    /// Whether the time was lost before the allocation that it now waits for.
+    /// Returns true if the allocation has only just started, so that the time was lost before it.
     fn has_just_started(&self) -> bool {
         self.oldest.is_some_and(|CheckedAlloc { tracked, .. }| {
             !tracked.changed.or_earlier
@@ -199,15 +206,33 @@ impl StallReason {
     }
 }
 
+/// Returns the end of a long outage or the placement of the `oldest` allocation, whichever is later. Neither an outage
+/// nor the wait for a node counts as a stall.
+fn end_of_other_waits<'e>(job: &CheckedJob<'e>, oldest: Option<CheckedAlloc<'e>>) -> Option<Mark> {
+    let recovery = job.tracked.timeline.outage().and_then(|outage| {
+        let recovered = outage.recovery?.at;
+        (recovered.elapsed(outage.since)? > TIME_TO_PASS_CHECKS).then_some(recovered)
+    });
+    let first_attempt = oldest.filter(|alloc| job.reschedule_times(*alloc).is_empty());
+    recovery.into_iter().chain(first_attempt.map(|alloc| alloc.tracked.placed)).reduce(Mark::max_by_entry)
+}
+
 /// How many allocations are healthy, and how many must be before the deployment can go on.
-fn progress(deployment: &Deployment, cluster: &ClusterView<'_>) -> (i64, i64) {
-    let wanted = |group: &DeploymentGroup| match group.desired_canaries {
-        canaries @ 1.. if !group.promoted => canaries,
-        _ => cluster.stored.value(group.origin).read::<DeploymentGroupDetails<'_>>().desired_total,
-    };
-    let groups = || deployment.groups.iter().map(|(_, group)| group);
-    (
-        groups().map(|group| group.healthy).fold(0, i64::saturating_add),
-        groups().map(wanted).fold(0, i64::saturating_add),
-    )
+struct Progress {
+    healthy: i64,
+    wanted: i64,
+}
+
+impl Progress {
+    fn of(deployment: &Deployment, cluster: &ClusterView<'_>) -> Self {
+        let wanted = |group: &DeploymentGroup| match group.desired_canaries {
+            canaries @ 1.. if !group.promoted => canaries,
+            _ => cluster.stored.value(group.origin).read::<DeploymentGroupDetails<'_>>().desired_total,
+        };
+        let groups = || deployment.groups.iter().map(|(_, group)| group);
+        Progress {
+            healthy: groups().map(|group| group.healthy).fold(0, i64::saturating_add),
+            wanted: groups().map(wanted).fold(0, i64::saturating_add),
+        }
+    }
 }

@@ -13,7 +13,7 @@ use crate::rows::bodies;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DrainUnfinished {
     deadline: Option<Timestamp>,
-    /// The drain stops all allocations at once, as with `-force`.
+    /// True if the drain stops all allocations at once, as with `-force`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_forced: bool,
     /// The jobs that hold up the drain.
@@ -23,6 +23,7 @@ pub struct DrainUnfinished {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 struct DrainHolder {
     job: String,
+    /// True if no node can take the replacement of the job's allocation.
     is_unplaceable: bool,
     is_batch: bool,
 }
@@ -48,21 +49,23 @@ impl Check for DrainUnfinished {
         let drain = node.row.drain?;
         found(move || {
             let allocs = cluster.state.as_far_as_known(|| cluster.allocs_on(&node.row.id));
-            let mut left: Vec<_> = allocs.map(|alloc| alloc.row).collect();
+            let mut remaining: Vec<_> = allocs.map(|alloc| alloc.row).collect();
             // System jobs are stopped last, so they hold up nothing.
-            left.retain(|alloc| alloc.job.as_ref().is_none_or(|job| !job.system));
-            let holders = NameList::of(left.iter().map(|alloc| holder(cluster, alloc)));
+            remaining.retain(|alloc| alloc.job.as_ref().is_none_or(|job| !job.system));
+            let holders = NameList::of(remaining.iter().map(|alloc| holder(cluster, alloc)));
             let deadline = cluster.stored.value(drain.origin).read::<DrainDetails<'_>>().deadline;
             let deadline = Mark::of_go_time(cluster.now.index, deadline).time;
             let strategy = bodies::object(cluster.stored, "DrainStrategy", Some(drain.origin));
             let is_forced = strategy.is_ok_and(|strategy| strategy.int("Deadline") < 0);
             let act = nodes::drain(node);
-            let unknown = || cluster.onset(node.row.indexes.modify, drain.started_at.unix_nanos());
-            let since = act.as_ref().map_or_else(unknown, |act| act.at());
+            let since = match &act {
+                Some(act) => act.at(),
+                None => cluster.onset(node.row.indexes.modify, drain.started_at.unix_nanos()),
+            };
             let is_held_up = !is_forced && cluster.has_passed(TIME_TO_PLACE, since);
-            let setting = if is_held_up { slowest_setting(cluster, &left) } else { None };
+            let setting = if is_held_up { slowest_setting(cluster, &remaining) } else { None };
             let symptom = DrainUnfinished { deadline, is_forced, holders };
-            Diagnosis::new(since, symptom).decided_by(setting).set_by(|| act).in_allocs(left)
+            Diagnosis::new(since, symptom).decided_by(setting).set_by(|| act).in_allocs(remaining)
         })
     }
 

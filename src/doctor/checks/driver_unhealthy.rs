@@ -9,7 +9,7 @@ use crate::cluster::model::statuses::{HasStatus, NodeStatus};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DriverUnhealthy {
     drivers: NameList<BrokenDriver>,
-    /// No driver of the node works.
+    /// True if no driver of the node works.
     has_none: bool,
 }
 
@@ -17,6 +17,7 @@ pub struct DriverUnhealthy {
 struct BrokenDriver {
     name: String,
     is_detected: bool,
+    /// What the client says about the driver's health.
     description: Option<String>,
 }
 
@@ -46,7 +47,7 @@ impl Check for DriverUnhealthy {
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {
         let broken =
             node.tracked.drivers.iter().filter(|driver| !node.is_down() && !node.tracked.can_run(&driver.name));
-        // A client lists every driver that it has looked for.
+        // A client lists every driver that it has looked for, so an undetected one counts only if it once worked.
         let was_there =
             |driver: &&NodeDriver| driver.is_detected || nodes::driver_failure(node, &driver.name).is_some();
         let broken: Vec<_> = broken.filter(was_there).collect();
@@ -60,19 +61,10 @@ impl Check for DriverUnhealthy {
                 .filter_map(|driver| nodes::driver_failure(node, &driver.name))
                 .min_by_key(|act| act.index);
             let drivers = if broken.is_empty() { node.tracked.drivers.iter().collect::<Vec<_>>() } else { broken };
-            let reported =
-                drivers.iter().map(|driver| driver.updated).filter(|at| at.time.is_some()).max_by_key(|at| at.time);
-            // A client registers some seconds after it has checked its drivers, and the log dates the problem by that entry.
-            let registered =
-                Mark::at(node.row.indexes.modify, node.row.status_updated_at.saturating_mul(1_000_000_000));
-            let reported = reported.map(|at| {
-                if registered.is_within(REPORT_DELAY, at) {
-                    Mark { time: registered.time.max(at.time), ..at }
-                } else {
-                    at
-                }
-            });
-            let since = act.as_ref().map_or(reported.unwrap_or(node.cluster.now).as_upper_bound(), |act| act.at());
+            let since = match &act {
+                Some(act) => act.at(),
+                None => last_report(node, &drivers).unwrap_or(node.cluster.now).as_upper_bound(),
+            };
             let states = NameList::of(drivers.iter().map(|driver| BrokenDriver {
                 name: driver.name.clone(),
                 is_detected: driver.is_detected,
@@ -99,6 +91,19 @@ impl Check for DriverUnhealthy {
     }
 }
 
+/// Returns when the client last reported on one of these drivers.
+fn last_report(node: CheckedNode<'_>, drivers: &[&NodeDriver]) -> Option<Mark> {
+    let checked =
+        drivers.iter().map(|driver| driver.updated).filter(|at| at.time.is_some()).max_by_key(|at| at.time)?;
+    // A client registers some seconds after it has checked its drivers, and the log dates the problem by that entry.
+    let registered = Mark::at(node.row.indexes.modify, node.row.status_updated_at.saturating_mul(1_000_000_000));
+    if registered.is_within(REPORT_DELAY, checked) {
+        return Some(Mark { time: registered.time.max(checked.time), ..checked });
+    }
+    Some(checked)
+}
+
+/// Returns true if an allocation on the node has a task with this driver.
 fn is_in_use(node: CheckedNode<'_>, driver: &str) -> bool {
     let cluster = node.cluster;
     cluster.state.as_far_as_known(|| cluster.allocs_on(&node.row.id)).any(|CheckedAlloc { row, .. }| {

@@ -8,10 +8,12 @@ use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DuplicateName {
     name: String,
+    /// The short ID of the older allocation.
     older: String,
     newer: String,
     /// A name that no live allocation has.
     unused: Option<String>,
+    /// How many allocations the group runs, if those are more than it wants.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     copies: Option<RunningCopies>,
 }
@@ -32,7 +34,7 @@ impl Check for DuplicateName {
             return None;
         }
         // Canaries, and the replacements of allocations that are out of reach, share a name by design.
-        let counts = |alloc: &CheckedAlloc<'_>| {
+        let should_be_unique = |alloc: &CheckedAlloc<'_>| {
             let row = alloc.row;
             let is_leaving = row.is_terminal()
                 || row.client_status() == ClientStatus::Disconnected
@@ -40,19 +42,15 @@ impl Check for DuplicateName {
                 || job.cluster.has_replacement(row);
             !is_leaving && !row.health.is_some_and(|health| health.canary) && alloc.tracked.number().is_some()
         };
-        let namesake = |alloc: CheckedAlloc<'e>| {
-            let rows = job
-                .slot(alloc)
-                .filter(|slot| slot.count.placed() > 1)?
-                .allocs
-                .iter()
-                .filter_map(|id| job.cluster.state.alloc(id));
+        let first_two_with_name = |alloc: CheckedAlloc<'e>| {
+            let slot = job.slot(alloc).filter(|slot| slot.count.placed() > 1)?;
+            let rows = slot.allocs.iter().filter_map(|id| job.cluster.state.alloc(id));
             let mut live = rows
                 .map(|row| CheckedAlloc { row, tracked: job.cluster.health.alloc(&row.id) })
-                .filter(|other| counts(other) && other.version() == alloc.version());
+                .filter(|other| should_be_unique(other) && other.version() == alloc.version());
             live.next().zip(live.next())
         };
-        let (older, newer) = job.unsettled().iter().copied().filter(counts).find_map(namesake)?;
+        let (older, newer) = job.unsettled().iter().copied().filter(should_be_unique).find_map(first_two_with_name)?;
         found(move || {
             let count = job.group(&newer.row.task_group).map_or(0, |group| group.count);
             let live = job.rows().filter(|row| row.task_group == newer.row.task_group && !row.is_terminal());
@@ -65,15 +63,10 @@ impl Check for DuplicateName {
                 newer: short(&newer.row.id),
                 unused: unused.map(|number| format!("{}.{}[{number}]", job.row.key.id, newer.row.task_group)),
             };
+            let deployment = job.cluster.state.deployment(&newer.row.deployment_id);
             Diagnosis::new(newer.tracked.placed, symptom)
                 .effect(SymptomEffect::Stuck)
-                .about(
-                    job,
-                    job.cluster
-                        .state
-                        .deployment(&newer.row.deployment_id)
-                        .map(|deployment| JobCauseQuery::Rollout(deployment)),
-                )
+                .about(job, deployment.map(|deployment| JobCauseQuery::Rollout(deployment)))
                 .in_allocs([older.row, newer.row])
                 .next_why(&newer.row.id)
         })

@@ -8,7 +8,9 @@ use crate::fsm::table::TableName;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum EvalFlood {
+    /// One job got `count` evaluations within `nanos`, and the last had this trigger.
     OfJob { count: usize, nanos: i64, trigger: String },
+    /// This many evaluations wait for the scheduler.
     Backlog(usize),
 }
 
@@ -47,6 +49,7 @@ impl Check for EvalFlood {
         let since = scheduler.backlog_since?;
         cluster.state.depend_on(TableName::Evals);
         found(move || {
+            // The backlog is harmless if it would be small without the evaluations that a node pool queues on purpose.
             let is_queue = scheduler.pending_evals < BACKLOG + cluster.queued_evals();
             Diagnosis::new(cluster.by_now(), EvalFlood::Backlog(scheduler.pending_evals))
                 .effect(if is_queue { SymptomEffect::HeldByPool } else { SymptomEffect::delay(since) })

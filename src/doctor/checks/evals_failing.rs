@@ -30,7 +30,10 @@ impl Check for EvalsFailing {
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        let failed = job.tracked.failed_evals.as_deref().filter(|_| !job.row.stop)?;
+        if job.row.stop {
+            return None;
+        }
+        let failed = job.tracked.failed_evals.as_deref()?;
         let eval = job.cluster.state.eval(&failed.latest)?;
         found(move || {
             let value = job.cluster.stored.value(eval.origin);

@@ -3,11 +3,12 @@
 use super::*;
 
 /// Restarting three servers in turn can take three elections.
-const TO_MENTION: usize = 4;
+const FEWEST_ELECTIONS: usize = 4;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FrequentElections {
     count: usize,
+    /// The time from the first election to the last.
     nanos: i64,
 }
 
@@ -22,7 +23,7 @@ impl Check for FrequentElections {
     };
 
     fn servers<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
-        let elections = cluster.tracker.elections.filter(|elections| elections.count >= TO_MENTION)?;
+        let elections = cluster.tracker.elections.filter(|elections| elections.count >= FEWEST_ELECTIONS)?;
         if cluster.has_passed(elections.calm(), elections.last) {
             return None;
         }

@@ -9,10 +9,13 @@ pub struct FrequentRestarts {
     tasks: NameList,
     /// The restarts of all these tasks, in all allocations.
     count: usize,
-    /// The evidence may not have every restart of the series.
+    /// True if the evidence may lack some restarts of the series.
     is_partial: bool,
+    /// The time from the first restart to the last.
     nanos: i64,
+    /// Why the last restart happened.
     last: RestartTrigger,
+    /// True if all restarts had the same reason.
     has_one_reason: bool,
 }
 
@@ -35,23 +38,25 @@ impl Check for FrequentRestarts {
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let allocs = job.tracked.allocs.restarting_often.iter().filter_map(|id| job.cluster.alloc(id));
         let tasks = allocs.flat_map(|alloc| alloc.tracked.tasks.iter().map(move |task| (alloc, task)));
-        let mut all: Vec<_> =
+        let mut restarting: Vec<_> =
             tasks.filter_map(|(alloc, task)| Some((alloc, task, task.frequent_restarts()?))).collect();
-        all.retain(|(.., own)| !job.cluster.has_passed(own.series.calm(), own.series.last));
-        let &(alloc, task, newest) = all.iter().max_by_key(|(.., own)| own.series.last.time)?;
-        let live = all.iter().map(|(.., own)| RestartTally::of(own)).reduce(RestartTally::plus)?;
+        // A series is over once it has been calm for long enough.
+        restarting.retain(|(.., restarts)| !job.cluster.has_passed(restarts.series.calm(), restarts.series.last));
+        let &(alloc, task, newest) = restarting.iter().max_by_key(|(.., restarts)| restarts.series.last.time)?;
+        let of_live_allocs =
+            restarting.iter().map(|(.., restarts)| RestartTally::of(restarts)).reduce(RestartTally::plus)?;
         found(move || {
             let RestartTally { count, first, last, reason } =
-                live.with_earlier(job.tracked.allocs.ended_restarts.as_deref().copied());
+                of_live_allocs.with_earlier(job.tracked.allocs.ended_restarts.as_deref().copied());
             let symptom = FrequentRestarts {
-                tasks: NameList::of(all.iter().map(|(_, task, _)| task.name.to_string())),
+                tasks: NameList::of(restarting.iter().map(|(_, task, _)| task.name.to_string())),
                 count,
                 is_partial: first.or_earlier,
                 nanos: last.since(first).unwrap_or(0),
                 last: newest.last.clone(),
                 has_one_reason: reason.is_some(),
             };
-            let restarts = JobCauseQuery::TemplateRestarts { alloc, task: &task.name, last: newest.series.last };
+            let cause_query = JobCauseQuery::TemplateRestarts { alloc, task: &task.name, last: newest.series.last };
             let is_by_template = newest.has_one_reason && newest.last.reason == RestartReason::Template;
             let has_failed =
                 newest.has_one_reason && matches!(newest.last.reason, RestartReason::Crash | RestartReason::Check);
@@ -59,8 +64,8 @@ impl Check for FrequentRestarts {
                 .effect_if(has_failed && !job.is_child(), SymptomEffect::failures(newest.series))
                 .magnitude(count)
                 .last_seen(newest.series.last)
-                .about(job, is_by_template.then_some(restarts))
-                .in_allocs(all.iter().map(|(alloc, ..)| alloc.row))
+                .about(job, is_by_template.then_some(cause_query))
+                .in_allocs(restarting.iter().map(|(alloc, ..)| alloc.row))
                 .next_why(&alloc.row.id)
         })
     }

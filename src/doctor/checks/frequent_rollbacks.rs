@@ -9,6 +9,7 @@ const FREQUENT: usize = 3;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FrequentRollbacks {
     count: usize,
+    /// The time from the first rollback to the last.
     nanos: i64,
     /// The last version that was rolled back.
     version: u64,
@@ -36,8 +37,9 @@ impl Check for FrequentRollbacks {
         found(move || {
             let symptom = FrequentRollbacks { count: series.count, nanos: series.span(), version: rollbacks.version };
             let mut deployments = job.deployments().into_iter();
-            let first = deployments
-                .find(|one| one.status() == DeploymentStatus::Failed && one.indexes.modify >= series.first.index);
+            let first = deployments.find(|deployment| {
+                deployment.status() == DeploymentStatus::Failed && deployment.indexes.modify >= series.first.index
+            });
             Diagnosis::new(series.first, symptom)
                 .magnitude(series.count)
                 .last_seen(series.last)

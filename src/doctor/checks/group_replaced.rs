@@ -4,6 +4,7 @@ use super::*;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct GroupReplaced {
+    /// The former name of the group.
     old: String,
     new: String,
 }

@@ -16,6 +16,7 @@ use crate::fsm::table::TableName;
 pub struct Interrupted {
     /// What took the last working allocation, if the evidence shows that.
     loss: Option<LossKind>,
+    /// What the next allocation waits for, if one is starting.
     wait: Option<AllocWait>,
 }
 
@@ -53,7 +54,7 @@ impl Check for Interrupted {
         }
         found(move || {
             // An allocation that works again no longer shows when it was interrupted.
-            let is_back = |alloc: &CheckedAlloc<'_>| {
+            let has_restarted = |alloc: &CheckedAlloc<'_>| {
                 alloc.row.task_group == outage.group
                     && alloc.row.indexes.create < outage.since.index
                     && alloc.tracked.tasks.iter().any(|task| {
@@ -61,14 +62,14 @@ impl Check for Interrupted {
                     })
             };
             let lost =
-                last_lost(job, outage).or_else(|| job.allocs().filter(is_back).min_by_key(|alloc| &alloc.row.id));
+                last_lost(job, outage).or_else(|| job.allocs().filter(has_restarted).min_by_key(|alloc| &alloc.row.id));
             let starting = job.starting().find(|alloc| alloc.row.task_group == outage.group);
             let symptom = Interrupted {
                 loss: lost.map(|alloc| Loss::of(alloc.row, alloc.tracked).kind),
                 wait: starting.map(|alloc| AllocWait::of(job, alloc)),
             };
             let evicted = lost.map(|last| evicted_with(job, last)).unwrap_or_default();
-            let wait = starting.zip(symptom.wait.as_ref()).and_then(|(alloc, wait)| wait.setting(job, alloc));
+            let setting_of_wait = starting.and_then(|alloc| symptom.wait.as_ref()?.setting(job, alloc));
             let cause_query = lost.map(|alloc| match job.cluster.replacement_of(alloc.row) {
                 Some(next) if symptom.loss == Some(LossKind::Update) && next.version() > alloc.version() => {
                     JobCauseQuery::Replacement { version: alloc.version(), entry: outage.since.index }
@@ -76,7 +77,7 @@ impl Check for Interrupted {
                 _ => JobCauseQuery::Displacement(evicted, outage.since.index),
             });
             Diagnosis::new(outage.since, symptom)
-                .decided_by(wait.or_else(|| setting_of_loss(job, outage)))
+                .decided_by(setting_of_wait.or_else(|| setting_of_loss(job, outage)))
                 .about(job, cause_query)
                 .in_allocs(lost.into_iter().chain(starting).map(|alloc| alloc.row))
         })
@@ -100,6 +101,7 @@ impl Check for Interrupted {
     }
 }
 
+/// Returns the allocation whose loss began the outage.
 fn last_lost<'e>(job: &CheckedJob<'e>, outage: &GroupOutage) -> Option<CheckedAlloc<'e>> {
     job.allocs().filter(|alloc| alloc.tracked.interrupted == Some(outage.since)).min_by_key(|alloc| &alloc.row.id)
 }
@@ -141,6 +143,8 @@ pub fn outages_to_list<'e>(job: &'e CheckedJob<'e>) -> impl Iterator<Item = &'e 
     job.tracked.timeline.group_outages().filter(|outage| {
         let Some(until) = outage.until else { return job.cluster.has_passed(SHORTEST_OUTAGE, outage.since) };
         let is_still_short = job.short_since().is_some_and(|since| since.index < until.index);
-        outage.was_long() && (is_still_short || (job.open.is_looking_back && until == job.cluster.now))
+        // The entry that ends an outage can be the first to show how long it was.
+        let has_just_ended = job.open.is_looking_back && until == job.cluster.now;
+        outage.was_long() && (is_still_short || has_just_ended)
     })
 }

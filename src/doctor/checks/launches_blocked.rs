@@ -13,12 +13,14 @@ use crate::types::ChildId;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LaunchesBlocked {
+    /// How many launches were skipped.
     count: usize,
-    /// The job was updated during the run, so the launches that were due before that are not counted.
+    /// True if the job was updated during the run. The launches that were due before that are not counted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_partial: bool,
     /// The last part of the ID of the run that is in the way.
     run: String,
+    /// The status of that run.
     status: String,
     /// `None` if an older release stored the symptom.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -42,6 +44,7 @@ impl Check for LaunchesBlocked {
             return None;
         }
         let runs = job.tracked.runs();
+        // The entry that ends a run can be the first to show that it has blocked a launch.
         let ended = if job.open.is_looking_back { runs.launch_ended_at(cluster.now) } else { None };
         let (child, live_since) = match ended {
             Some(ended) => (&ended.child, ended.live_since),
@@ -55,6 +58,7 @@ impl Check for LaunchesBlocked {
         if !periodic.prohibits_overlap() {
             return None;
         }
+        // Launches count from the launch of the run, or from the moment since which it has been in the way.
         let start = live_since.and_then(|at| at.time).map_or(launched, |time| time.max(launched));
         let mut due =
             launches_missed::unmade_launches(job, periodic, start).map(move |time| Mark { time: Some(time), ..since });
@@ -124,7 +128,7 @@ fn with_cause<'e>(
     }
 }
 
-/// Returns the evaluation that holds the run, if a launch has been due since the run ended.
+/// Returns the evaluation that keeps an ended run pending, if a launch has been due since the run ended.
 fn blocking_hold(job: &CheckedJob<'_>, run: &CheckedJob<'_>, periodic: PeriodicModel<'_>) -> Option<StatusHold> {
     let hold = run.status_hold()?;
     let end = run.held_since()?;
@@ -132,6 +136,7 @@ fn blocking_hold(job: &CheckedJob<'_>, run: &CheckedJob<'_>, periodic: PeriodicM
     job.cluster.has_passed(TIME_TO_LAUNCH, Mark { time: Some(due), ..end }).then_some(hold)
 }
 
+/// Returns true if a later run has succeeded. This one must then have ended, and been started again.
 fn has_finished_before(child: &Job, cluster: &ClusterView<'_>) -> bool {
     let parent = child.parent().map(|parent| cluster.health.job(&parent));
     parent.is_some_and(|parent| parent.runs().last_success > child.indexes.create)

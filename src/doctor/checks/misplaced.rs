@@ -25,18 +25,20 @@ impl Check for Misplaced {
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let cluster = job.cluster;
         let misplaced = &job.tracked.allocs.misplaced;
+        // Without the rows of the nodes, any working allocation could be misplaced unseen.
         if !job.tracked.allocs.working_on.is_empty() {
             cluster.state.depend_on_job(TableName::Nodes, &job.row.key);
         }
         let (id, &since) = misplaced.iter().min_by_key(|(_, since)| (since.time, since.index))?;
         // A rollout takes its time to replace the allocations that a new version excludes.
         let is_rolled_out = since.index == job.row.job_modify_index && job.tracked.allocs.outdated.contains(id);
-        let first = cluster
-            .state
-            .alloc(id)
-            .filter(|_| cluster.has_lasted(if is_rolled_out { WARN_AFTER } else { TIME_TO_PLACE }, since))?;
+        let first = cluster.state.alloc(id)?;
+        if !cluster.has_lasted(if is_rolled_out { WARN_AFTER } else { TIME_TO_PLACE }, since) {
+            return None;
+        }
         let node = cluster.node(&first.node_id)?;
         let needs = job.tracked.needs.as_ref()?.group(&first.task_group)?;
+        // The node may fit again by now.
         needs.exclusion(node.tracked)?;
         found(move || {
             let unfit = UnfitNode::of(job, &first.task_group, node, |unmet| {

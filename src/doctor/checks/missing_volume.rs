@@ -10,7 +10,7 @@ pub struct MissingVolume {
     volume: String,
     job: String,
     group: String,
-    /// Some claim was deleted since, and the log does not say which.
+    /// True if some claim was deleted after this one was made, and the log does not say which.
     may_be_deleted: bool,
 }
 
@@ -30,16 +30,14 @@ impl Check for MissingVolume {
         // The log does not show which claim a deletion removed, unless there was only one. If the group has
         // moved on to another volume, the doubt is not worth a warning.
         let may_be_deleted = cluster.tracker.claim_deleted > row.indexes.modify;
-        let older = || {
-            cluster
-                .state
-                .rows(TableName::TaskGroupHostVolumeClaims)
-                .filter(|(_, other)| other.indexes.create < cluster.tracker.claim_deleted)
+        let count_earlier_claims = || {
+            let claims = cluster.state.rows(TableName::TaskGroupHostVolumeClaims);
+            claims.filter(|(_, other)| other.indexes.create < cluster.tracker.claim_deleted).count()
         };
         let job = RowKey::new(key.namespace.clone(), claim.job_id.clone());
         let mut allocs = cluster.state.allocs_of(&job).filter(|alloc| alloc.task_group == claim.task_group);
-        let is_deleted =
-            may_be_deleted && (older().count() == 1 || allocs.any(|alloc| alloc.indexes.create > row.indexes.modify));
+        let is_deleted = may_be_deleted
+            && (count_earlier_claims() == 1 || allocs.any(|alloc| alloc.indexes.create > row.indexes.modify));
         if is_deleted || cluster.state.row(TableName::HostVolumes, &volume).is_some() {
             return None;
         }

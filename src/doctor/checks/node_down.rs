@@ -8,10 +8,12 @@ use crate::fsm::table::TableName;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct NodeDown {
+    /// The node's status, which is `down` or `disconnected`.
     status: String,
-    /// A newer node has the same name.
+    /// True if a newer node has the same name.
     has_successor: bool,
-    /// No job lacks an allocation that it lost with this node. The review withdraws this if a job may wait for the node.
+    /// True if no job lacks an allocation that it lost with this node. The comparison with the other problems withdraws
+    /// this if a job may wait for the node.
     is_harmless: bool,
 }
 
@@ -42,15 +44,14 @@ impl Check for NodeDown {
             let mut namesakes = node.cluster.nodes_named(&node.tracked.name);
             let has_successor =
                 namesakes.any(|other| !other.is_down() && other.row.indexes.create > node.row.indexes.create);
+            // This is `None` if partial evidence cannot show the harm.
             let is_harmful = node.cluster.state.known(|| !is_harmless(node));
             let is_harmless =
                 !has_successor && is_harmful == Some(false) && node.cluster.state.has_all(TableName::Evals);
             let is_missed = !has_successor && is_harmful == Some(true);
+            let holds_up_work = is_missed && !(node.cluster.has_passed(FAIL_AFTER, since) && is_work_replaced(node));
             Diagnosis::new(since, NodeDown { status: node.row.status.to_string(), has_successor, is_harmless })
-                .effect_if(
-                    is_missed && !(node.cluster.has_passed(FAIL_AFTER, since) && is_work_replaced(node)),
-                    SymptomEffect::delay(since),
-                )
+                .effect_if(holds_up_work, SymptomEffect::delay(since))
                 .magnitude(is_missed.into())
                 .set_by(|| act)
         })
@@ -82,6 +83,7 @@ impl Symptom {
     }
 }
 
+/// Returns when the node went down. `silence` is the missed heartbeat, if the evidence has it.
 fn down_since(node: CheckedNode<'_>, silence: Option<&KnownAct>) -> Mark {
     let Some(act) = silence else {
         return node.cluster.onset(node.row.indexes.modify, node.row.status_updated_at.saturating_mul(1_000_000_000));
@@ -93,14 +95,15 @@ fn down_since(node: CheckedNode<'_>, silence: Option<&KnownAct>) -> Mark {
 /// To drain a node and then shut it down is how one retires it, so such a node has not failed.
 fn has_failed(node: CheckedNode<'_>) -> bool {
     let is_retired = || {
-        let drained = node.tracked.last(&[DrainFinished, MadeEligible]).filter(|turn| turn.kind == DrainFinished);
+        let drained = node.tracked.last(&[DrainFinished, MadeEligible]).filter(|change| change.kind == DrainFinished);
         let since = || down_since(node, nodes::silence(node, node.cluster.now.index).as_ref());
         NodeEligibility::of(node.row) == NodeEligibility::Ineligible
-            && drained.is_some_and(|turn| turn.at.index < since().index)
+            && drained.is_some_and(|change| change.at.index < since().index)
     };
     node.is_down() && !is_retired()
 }
 
+/// Returns true if the scheduler has dealt with every allocation of the node, and no job is short because of it.
 fn is_harmless(node: CheckedNode<'_>) -> bool {
     let cluster = node.cluster;
     let id = &node.row.id;

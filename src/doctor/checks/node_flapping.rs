@@ -3,13 +3,15 @@
 use super::*;
 
 /// A node flaps once it has gone down this many times in one series.
-const TIMES: usize = 3;
+const FEWEST_FAILURES: usize = 3;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct NodeFlapping {
+    /// How often the node went down.
     count: usize,
+    /// The time from the first of these failures to the last.
     nanos: i64,
-    /// The series may have begun before the evidence does.
+    /// True if the series may have begun before the evidence does.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_partial: bool,
 }
@@ -30,7 +32,7 @@ impl Check for NodeFlapping {
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {
         let series = node.cluster.health.node_contacts.last_series(&node.row.id)?;
-        if series.count < TIMES || node.cluster.has_passed(series.calm(), series.last) {
+        if series.count < FEWEST_FAILURES || node.cluster.has_passed(series.calm(), series.last) {
             return None;
         }
         found(move || {

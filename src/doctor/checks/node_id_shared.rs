@@ -12,6 +12,7 @@ const FEWEST_CHANGES: usize = 3;
 pub struct NodeIdShared {
     /// The names, host names or addresses between which the node changes.
     identities: NameList,
+    /// How often the node has changed between them.
     changes: usize,
 }
 
@@ -37,6 +38,7 @@ impl Check for NodeIdShared {
             let series = EventSeries::last_of(changes.iter().map(|(at, _)| *at), IDENTITY_CHANGES)?;
             let identities =
                 NameList::of(changes.iter().rev().take(series.count).map(|(_, value)| (*value).to_owned()));
+            // With fewer identities than changes, the node has returned to an earlier identity.
             let is_back_and_forth = series.count >= FEWEST_CHANGES && identities.len() < series.count;
             if !is_back_and_forth || node.cluster.has_passed(series.calm(), series.last) {
                 return None;
@@ -58,7 +60,7 @@ impl Check for NodeIdShared {
     }
 }
 
-/// The value that a registration gave to this field of the node, if it changed the field.
+/// Returns the value that a registration gave to this field of the node, if it changed the field.
 fn new_value<'a>(act: &'a RecentAct, field: &NodeField) -> Option<&'a str> {
     act.node_changes().iter().find_map(|change| match change {
         NodeChange::Value { field: changed, to: NodeValue::Text(value), .. } if changed == field => Some(&**value),

@@ -6,6 +6,7 @@ use crate::cluster::model::statuses::NodeEligibility;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct NodeIneligible {
+    /// True if a drain has left the node ineligible.
     was_drained: bool,
 }
 
@@ -29,12 +30,16 @@ impl Check for NodeIneligible {
             return None;
         }
         found(move || {
-            let turn = node.tracked.last(&[MadeIneligible, DrainFinished, DrainChanged]);
-            let since = turn.map_or_else(|| node.cluster.onset(node.row.indexes.modify, 0), |turn| turn.at);
+            let change = node.tracked.last(&[MadeIneligible, DrainFinished, DrainChanged]);
+            let since = change.map_or_else(|| node.cluster.onset(node.row.indexes.modify, 0), |change| change.at);
+            // A change in the current entry has that entry's time.
             let since =
                 if since.time.is_none() && since.index == node.cluster.now.index { node.cluster.now } else { since };
-            Diagnosis::new(since, NodeIneligible { was_drained: turn.is_some_and(|turn| turn.kind != MadeIneligible) })
-                .set_by(move || nodes::ineligibility(node))
+            Diagnosis::new(
+                since,
+                NodeIneligible { was_drained: change.is_some_and(|change| change.kind != MadeIneligible) },
+            )
+            .set_by(move || nodes::ineligibility(node))
         })
     }
 

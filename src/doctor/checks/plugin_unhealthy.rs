@@ -21,16 +21,22 @@ pub struct PluginUnhealthy {
     /// What a node says about an instance that is meant to run.
     #[serde(default)]
     report: Option<String>,
-    /// The evidence may lack some of the plugin's volumes.
+    /// True if the evidence may lack some of the plugin's volumes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     has_unseen_volumes: bool,
 }
 
+/// Which part of the plugin fails. `volumes` counts the volumes that need the plugin.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum PluginFailure {
-    NoController { volumes: usize },
-    NoNode { volumes: usize },
+    NoController {
+        volumes: usize,
+    },
+    NoNode {
+        volumes: usize,
+    },
+    /// The plugin has healthy instances, but not on the nodes with these names.
     OnNodes(NameList),
 }
 
@@ -60,6 +66,7 @@ impl Check for PluginUnhealthy {
         if !cluster.has_lasted(PLUGIN_START, since) {
             return None;
         }
+        // A plugin that only lacks instances does no harm unless a volume needs it.
         if unhealthy.is_empty() && cluster.state.as_far_as_known(|| volumes().next().is_none()) {
             cluster.state.depend_on(TableName::CsiVolumes);
             return None;
@@ -81,7 +88,7 @@ impl Check for PluginUnhealthy {
                 Some(part) => cluster.jobs_providing(part).into_iter().map(job_name).collect::<Vec<_>>(),
                 None => allocs.map(|alloc| job_name(&alloc.job_key)).collect::<Vec<_>>(),
             });
-            let needed = unhealthy_jobs.shown().next().cloned();
+            let needed_job = unhealthy_jobs.shown().next().cloned();
             // The last report of an instance that was stopped only says that its probe was cancelled.
             let report = unhealthy
                 .iter()
@@ -91,11 +98,11 @@ impl Check for PluginUnhealthy {
                 });
             let [controllers, nodes] = parts_of(&plugin.id).map(|part| cluster.jobs_providing(part));
             let jobs = controllers.union(&nodes).copied().cloned().collect();
-            let unhealthy_jobs = Some(unhealthy_jobs).filter(|names| !names.is_empty());
+            let unhealthy_jobs = (!unhealthy_jobs.is_empty()).then_some(unhealthy_jobs);
             let symptom = PluginUnhealthy { failure, jobs, unhealthy_jobs, report, has_unseen_volumes };
             let mut diagnosis = Diagnosis::new(since, symptom)
                 .effect_if(blocks_volumes, SymptomEffect::Stuck)
-                .needing(ProblemObject::Job, needed);
+                .needing(ProblemObject::Job, needed_job);
             diagnosis.cause_query = CauseQuery::Plugin(plugin);
             diagnosis.finding.evidence.nodes.extend(unhealthy.iter().map(|(node, _)| node.to_string()));
             diagnosis.next_nomad("plugin status -verbose", "", &plugin.id)

@@ -5,6 +5,7 @@ use crate::cluster::model::statuses::{DeploymentStatus, HasStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ReschedulesExhausted {
+    /// How often the allocation was rescheduled.
     attempts: i64,
     failure: Option<FailedTaskFacts>,
 }
@@ -54,12 +55,13 @@ impl Check for ReschedulesExhausted {
     }
 }
 
-/// How often the allocation was rescheduled, if this check applies to it.
+/// Returns how often the allocation was rescheduled, if this check applies to it.
 pub fn attempts<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Option<i64> {
     if job.is_child() || job.is_on_every_node() || !job.is_left_failed(alloc) {
         return None;
     }
-    // Without attempts, a batch job has simply failed, and a deployment is about to.
+    // If the policy allows no attempt at all, a batch job has simply failed, and a deployment is about to fail. Other
+    // checks report those.
     let deployment = job.cluster.state.deployment(&alloc.row.deployment_id);
     let is_deploying =
         deployment.is_some_and(|deployment| deployment.is_active() || deployment.status() == DeploymentStatus::Failed);

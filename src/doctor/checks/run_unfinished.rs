@@ -8,7 +8,7 @@ use crate::cluster::health::runs::{RunEnd, RunOutcome};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunUnfinished {
     outcome: RunOutcome,
-    /// Nomad can run a sysbatch job again once its allocation has been collected.
+    /// True for a sysbatch job, which Nomad can run again once its allocation has been collected.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     may_run_again: bool,
 }
@@ -30,6 +30,7 @@ impl Check for RunUnfinished {
 
     fn run<'e>(object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let job = if let CheckedObject::Job(job) = object { Some(job) } else { None };
+        // The check `task_failed` reports a collected run whose failed task is known.
         if let Some(end) = collected::end_of(object, cluster)
             && !matches!(end.outcome, RunOutcome::Failed(Some(_)))
         {
@@ -43,7 +44,10 @@ impl Check for RunUnfinished {
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let is_unfinished = |end: &&RunEnd| matches!(end.outcome, RunOutcome::Killed(_) | RunOutcome::TimedOut);
-        let end = job.tracked.ended.as_deref().filter(|_| !job.row.stop).filter(is_unfinished)?;
+        if job.row.stop {
+            return None;
+        }
+        let end = job.tracked.ended.as_deref().filter(is_unfinished)?;
         found(move || {
             let alloc = job.cluster.alloc(&end.alloc);
             Diagnosis::new(

@@ -8,12 +8,14 @@ use crate::fsm::id::Id;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunsFailing {
+    /// How many runs have failed in a row.
     count: usize,
+    /// Says whether garbage collection or a gap can have hidden further runs.
     #[serde(default, skip_serializing_if = "RunCountCertainty::is_exact")]
     certainty: RunCountCertainty,
     /// How the last of these runs ended.
     pub outcome: RunOutcome,
-    /// A few runs have succeeded between these failures.
+    /// True if a few runs have succeeded between these failures.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     has_successes: bool,
 }
@@ -32,6 +34,7 @@ impl Check for RunsFailing {
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let runs = job.tracked.runs().failing.as_ref()?;
         let tally = job.tracked.runs().tally;
+        // Some dispatched runs fail by design. The usual rate does not end a problem that is already open.
         let is_usual = !job.is_scheduled() && tally.fails_as_usual() && !job.open.has_failing_runs;
         if job.row.stop || !job.row.is_parent() || is_usual {
             return None;
@@ -48,17 +51,17 @@ impl Check for RunsFailing {
                 outcome: last.end.outcome.clone(),
                 has_successes: tally.is_mostly_failing,
             };
-            let diagnosis =
-                Diagnosis::new(runs.since, symptom)
-                    .with_error(message.map(|text| {
-                        SharedError::reported(text, &job.cluster.error(text), &[&key.id, &last.group, task])
-                    }))
-                    .with_client_error(message.map(|text| job.cluster.error(text)))
-                    .magnitude(runs.count)
-                    .effect(effect(job, runs))
-                    .in_child(&last.child)
-                    .in_alloc_of(&last.end);
+            let error = message
+                .map(|text| SharedError::reported(text, &job.cluster.error(text), &[&key.id, &last.group, task]));
+            let diagnosis = Diagnosis::new(runs.since, symptom)
+                .with_error(error)
+                .with_client_error(message.map(|text| job.cluster.error(text)))
+                .magnitude(runs.count)
+                .effect(effect(job, runs))
+                .in_child(&last.child)
+                .in_alloc_of(&last.end);
             let cause_query = match last.end.outcome {
+                // No single drain or preemption explains why several runs were killed.
                 RunOutcome::Killed(_) if runs.count > 1 => None,
                 RunOutcome::Killed(_) => run_unfinished::kill_of(job.cluster, &last.end),
                 _ => Some(JobCauseQuery::FailedRuns(runs)),
@@ -80,8 +83,8 @@ impl Check for RunsFailing {
         match &self.outcome {
             _ if self.has_successes => "failed in most of its recent runs".to_owned(),
             RunOutcome::Failed(_) => format!("failed in {runs}"),
-            other if self.count == 1 => format!("did not complete {runs}, which {}", other.words()),
-            other => format!("did not complete {runs}; the last one {}", other.words()),
+            outcome if self.count == 1 => format!("did not complete {runs}, which {}", outcome.words()),
+            outcome => format!("did not complete {runs}; the last one {}", outcome.words()),
         }
     }
 
@@ -106,12 +109,9 @@ fn effect(job: &CheckedJob<'_>, runs: &FailedRuns) -> SymptomEffect {
         return SymptomEffect::Stuck;
     }
     if job.row.periodic.is_some() {
-        let next_launch = runs
-            .last
-            .end
-            .at
-            .time
-            .and_then(|failed| Some(job.model()?.periodic().launches_after(failed).next()?.duration_since(failed)));
+        let time_to_next_launch =
+            |failed| Some(job.model()?.periodic().launches_after(failed).next()?.duration_since(failed));
+        let next_launch = runs.last.end.at.time.and_then(time_to_next_launch);
         // A run can take minutes to use up its attempts, so the one after a failed run counts from its first failure.
         let live = job.tracked.runs().live_launch.as_ref().and_then(|key| job.cluster.state.job(key));
         let is_failing_again = live.is_some_and(|run| {

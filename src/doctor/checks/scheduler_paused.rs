@@ -3,12 +3,13 @@
 use super::*;
 use crate::fsm::table::TableName;
 
+/// The name of the pause in the scheduler's configuration.
 pub const SETTING: &str = "PauseEvalBroker";
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SchedulerPaused {
     pending_evals: usize,
-    /// The evidence may lack some evaluations. No ledger is made of such evidence.
+    /// True if the evidence may lack some evaluations. No ledger is made of such evidence, so this is not stored.
     #[serde(skip)]
     is_count_unknown: bool,
 }

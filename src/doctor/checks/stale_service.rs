@@ -9,9 +9,11 @@ use crate::types::JobKey;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StaleService {
     address: String,
+    /// The short ID of the allocation.
     alloc: String,
     /// The client status of the allocation; `None` if it is gone.
     status: Option<String>,
+    /// The job that registered the service. Older ledgers lack it.
     #[serde(default)]
     job: Option<JobKey>,
 }
@@ -41,6 +43,7 @@ impl Check for StaleService {
             let ServiceDetails { name, job_id, address, port, .. } = value.read();
             let job = JobKey::canonical(&key.namespace, &job_id);
             let acts = cluster.health.acts.on(&ActTarget::Job(job.clone()));
+            // If the allocation is gone, a purge of its job has removed it.
             let purge = acts.iter().find(|act| act.is_deletion && act.at.index > row.indexes.create && alloc.is_none());
             let since = stale_since.or(purge.map(|act| act.at)).unwrap_or(cluster.by_now());
             let status = alloc.map(|alloc| alloc.client_status.to_string());
@@ -81,10 +84,11 @@ fn overdue_since(key: &RowKey, row: &TableRow, alloc: &Alloc, cluster: &ClusterV
         return Some(since);
     }
     // A snapshot does not have the time of a registration, so the return of the node has to stand for it.
-    let seen = cluster.health.replayed_from;
+    let first_state = cluster.health.replayed_from;
     let node = cluster.health.nodes.get(&alloc.node_id);
-    let returned = node.and_then(|node| if node.is_down { Some(seen) } else { Some(node.last_arrival()?.at) });
-    returned
-        .is_none_or(|at| cluster.has_passed(TIME_TO_DEREGISTER, at))
-        .then_some(Mark { index: row.indexes.create, ..seen.as_upper_bound() })
+    let returned = node.and_then(|node| if node.is_down { Some(first_state) } else { Some(node.last_arrival()?.at) });
+    if returned.is_some_and(|at| !cluster.has_passed(TIME_TO_DEREGISTER, at)) {
+        return None;
+    }
+    Some(Mark { index: row.indexes.create, ..first_state.as_upper_bound() })
 }

@@ -8,14 +8,17 @@ use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum StillRunning {
+    /// Nomad has told these allocations to stop, and their clients have not stopped them.
     ToldToStop {
         allocs: NameList,
         nodes: NameList,
         /// What the client said when it began to stop the first of them.
         message: Option<String>,
+        /// How many allocations the group runs, if those are more than it wants.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         copies: Option<RunningCopies>,
     },
+    /// These allocations run a version that was rolled back, and no deployment is replacing them.
     RolledBack {
         version: u64,
         allocs: NameList,
@@ -83,18 +86,20 @@ fn told_to_stop<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         })
     };
     // A client without contact does not hear that it should stop a task.
-    let told = |alloc: &CheckedAlloc<'_>| {
-        Some(cluster.contact_regained(alloc.row).into_iter().fold(alloc.tracked.stopped?, Mark::max_by_entry))
+    let could_stop_since = |alloc: &CheckedAlloc<'_>| {
+        let regained = cluster.contact_regained(alloc.row);
+        let stopped = alloc.tracked.stopped?;
+        Some(regained.map_or(stopped, |regained| stopped.max_by_entry(regained)))
     };
     let is_overdue = |alloc: &CheckedAlloc<'_>| {
-        told(alloc).is_some_and(|stopped| cluster.has_passed(TIME_TO_STOP, stopped))
+        could_stop_since(alloc).is_some_and(|stopped| cluster.has_passed(TIME_TO_STOP, stopped))
             && cluster.node(&alloc.row.node_id).is_some_and(|node| !node.is_down())
             && !is_awaited(alloc)
     };
     let allocs: Vec<_> =
         cluster.health.stopping(&job.row.key).filter_map(|id| cluster.alloc(id)).filter(is_overdue).collect();
     let first = *allocs.iter().min_by_key(|alloc| alloc.row.alloc_modify_index)?;
-    let since = told(&first)?;
+    let since = could_stop_since(&first)?;
     found(move || {
         let symptom = StillRunning::ToldToStop {
             allocs: NameList::of(allocs.iter().map(|alloc| short(&alloc.row.id))),
@@ -122,12 +127,12 @@ fn rolled_back<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         return None;
     }
     let act = cluster.health.acts.at(&ActTarget::Job(job.row.key.clone()), job.row.job_modify_index);
-    let target = match act.and_then(|act| act.reason.as_ref()) {
+    let restored_version = match act.and_then(|act| act.reason.as_ref()) {
         Some(ActReason::RevertedTo(version)) => *version,
         _ => rollback_target(deployment_reverted::rolled_back(job)?)?,
     };
     let mut allocs: Vec<_> = outdated.iter().filter_map(|id| cluster.alloc(id)).collect();
-    allocs.retain(|alloc| alloc.version() > target);
+    allocs.retain(|alloc| alloc.version() > restored_version);
     let first = *allocs.iter().max_by_key(|alloc| (alloc.version(), &alloc.row.id))?;
     allocs.retain(|alloc| alloc.version() == first.version());
     if !cluster.has_passed(TIME_TO_STOP, since) {
@@ -145,7 +150,10 @@ fn rolled_back<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
 
 fn schedules<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
     let children = &job.tracked.runs().schedules;
-    let first = children.first().filter(|_| job.row.stop)?;
+    if !job.row.stop {
+        return None;
+    }
+    let first = children.first()?;
     found(move || {
         let names = NameList::of(children.iter().map(|child| child.id.to_string()));
         Diagnosis::new(job.tracked.submitted, StillRunning::Schedules(names))

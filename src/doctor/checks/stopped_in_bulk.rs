@@ -7,7 +7,7 @@ use crate::doctor::cluster::tracker::stops::ServiceStop;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StoppedInBulk {
     method: StopMethod,
-    /// The evidence shows that some of the purged jobs were working, but not that this one was.
+    /// True if the evidence shows that some of the purged jobs were working, but not that this one was.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_unconfirmed: bool,
 }
@@ -33,16 +33,15 @@ impl Check for StoppedInBulk {
         };
         let stop = cluster.tracker.stops.in_burst(key).filter(|stop| !cluster.has_passed(BULK_STOP_MEMORY, stop.at))?;
         found(move || {
-            Diagnosis::new(stop.at, StoppedInBulk { method: stop.method, is_unconfirmed: stop.is_unconfirmed }).set_by(
-                move || {
-                    let change = match stop.method {
-                        StopMethod::Stopped => ActChange::Stopped,
-                        StopMethod::Purged => ActChange::Deleted,
-                        StopMethod::ScaledToZero => ActChange::Scaled { changes: stop.changes.clone() },
-                    };
-                    Some(cluster.act(stop.at, stop.by.as_ref(), ChangedObject::Job(key.clone()), change))
-                },
-            )
+            let symptom = StoppedInBulk { method: stop.method, is_unconfirmed: stop.is_unconfirmed };
+            Diagnosis::new(stop.at, symptom).set_by(move || {
+                let change = match stop.method {
+                    StopMethod::Stopped => ActChange::Stopped,
+                    StopMethod::Purged => ActChange::Deleted,
+                    StopMethod::ScaledToZero => ActChange::Scaled { changes: stop.changes.clone() },
+                };
+                Some(cluster.act(stop.at, stop.by.as_ref(), ChangedObject::Job(key.clone()), change))
+            })
         })
     }
 

@@ -41,6 +41,7 @@ impl Check for TaskFailed {
     }
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+        // Other checks report a failure to start, a run of a parent, a failed deployment and exhausted reschedules.
         let is_down = |failing: &FailingTask<'e>| {
             let deployment = job.cluster.state.deployment(&failing.alloc.row.deployment_id);
             failing.task.running_since.is_none()
@@ -53,6 +54,7 @@ impl Check for TaskFailed {
             return None;
         }
         let tasks: Vec<_> = job.failing_tasks().iter().copied().filter(is_down).collect();
+        // A task that Nomad will not retry is the one to describe.
         let first = *tasks.iter().min_by_key(|failing| job.will_retry(failing.alloc))?;
         found(move || {
             let will_retry = job.will_retry(first.alloc);

@@ -8,6 +8,7 @@ use crate::cluster::health::joint_exits::JointExit;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TasksEnded {
+    /// How many allocations had a task that ended.
     allocs: usize,
     jobs: Vec<JobKey>,
 }
@@ -37,6 +38,7 @@ impl Check for TasksEnded {
             allocs.whole_since != Some(cluster.now)
                 && allocs.short_since().is_none_or(|since| since.index > exit.last.index)
         };
+        // The problem ends early if all these jobs work again.
         if cluster.has_passed(REPORT_DELAY, exit.last) && exit.jobs.iter().all(has_recovered) {
             return None;
         }
@@ -71,12 +73,13 @@ impl Symptom {
     }
 }
 
-/// Jobs that fail on several nodes at once show a fault of something that they need, and not of those nodes.
-fn is_same_event(own: &JointExit, other: &JointExit) -> bool {
+/// Returns true if the same jobs failed on another node at the same time. That shows a fault of something that they
+/// need, and not of those nodes.
+fn is_same_event(exit: &JointExit, other: &JointExit) -> bool {
     // A single job can exit with 0 as a part of its work.
     let fewest_jobs = if other.has_failure { 1 } else { 2 };
-    own.first.elapsed(other.first).is_some_and(|apart| apart.abs() <= JOINT_EXIT)
-        && own.jobs.intersection(&other.jobs).count() >= fewest_jobs
+    exit.first.elapsed(other.first).is_some_and(|apart| apart.abs() <= JOINT_EXIT)
+        && exit.jobs.intersection(&other.jobs).count() >= fewest_jobs
 }
 
 /// Returns true if a service that the job names had just failed or changed. A fault of the node can end the provider's
@@ -85,7 +88,7 @@ fn follows_provider<'e>(job: &JobKey, exit: &JointExit, cluster: &'e ClusterView
     let Some(row) = cluster.state.job(job) else { return false };
     let allocs = exit.allocs.iter().filter_map(|id| cluster.alloc(id)).filter(|alloc| alloc.row.job_key == *job);
     let mut failures = allocs.flat_map(CheckedAlloc::failures);
-    let has_own_error = exit.has_failure
+    let has_exited_with_error = exit.has_failure
         && failures.all(|failing| matches!(failing.run.issue, TaskIssue::Exit { code: 1..128, signal: 0 }));
     let was_disturbed = |provider: &&Provider| {
         let outage = cluster.health.job(&provider.job).timeline.outage();
@@ -105,6 +108,6 @@ fn follows_provider<'e>(job: &JobKey, exit: &JointExit, cluster: &'e ClusterView
         // The first exit can be that of an unrelated job, from before the service went down.
         was_down(exit.first)
             || was_down(exit.last)
-            || (has_own_error && !providers.is_empty() && providers.iter().all(was_disturbed))
+            || (has_exited_with_error && !providers.is_empty() && providers.iter().all(was_disturbed))
     })
 }

@@ -21,10 +21,21 @@ pub struct TemplateWaiting {
 enum MissingValue {
     /// The client's name for the value, such as `vault.read(kv/web)`.
     Other(String),
-    Variable {
-        path: String,
-        exists: bool,
-    },
+    /// A Nomad variable. If it `exists`, it is older than the allocation that waits for it.
+    Variable { path: String, exists: bool },
+}
+
+impl MissingValue {
+    /// `value` is the client's name for something that a template of the allocation waits for.
+    fn of(value: &str, job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> Self {
+        let error = job.cluster.error(value);
+        let Some(variable) = error.variables.first() else { return MissingValue::Other(value.to_owned()) };
+        let key = variable_key(variable, &job.row.key);
+        let state = &job.cluster.state;
+        let row = state.as_far_as_known(|| state.row(TableName::Variables, &key));
+        let exists = row.is_some_and(|row| row.indexes.create < alloc.row.indexes.create);
+        MissingValue::Variable { path: key.id.to_string(), exists }
+    }
 }
 
 impl fmt::Display for MissingValue {
@@ -63,18 +74,7 @@ impl Check for TemplateWaiting {
         found(move || {
             let message = job.quote(alloc, &wait.message);
             let missing = message.as_deref().map_or("a value", |text| text.trim_start_matches("Missing: "));
-            let missing =
-                NameList::of(missing.split(", ").map(|value| match job.cluster.error(value).variables.first() {
-                    Some(variable) => {
-                        let key = variable_key(variable, &job.row.key);
-                        let state = &job.cluster.state;
-                        let row = state
-                            .as_far_as_known(|| state.row(TableName::Variables, &key))
-                            .filter(|row| row.indexes.create < alloc.row.indexes.create);
-                        MissingValue::Variable { path: key.id.to_string(), exists: row.is_some() }
-                    }
-                    None => MissingValue::Other(value.to_owned()),
-                }));
+            let missing = NameList::of(missing.split(", ").map(|value| MissingValue::of(value, job, alloc)));
             let error = job.reported_error(&format!("a template is missing {missing}"), alloc, &task.name);
             let error = error.about(missing.to_string());
             let nodes = job.nodes_to_name(waits.iter().map(|(alloc, ..)| *alloc));

@@ -4,6 +4,7 @@ use super::*;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TokenExpired {
+    /// How many entries the token has sent.
     requests: usize,
     last_use: Mark,
 }
@@ -19,9 +20,13 @@ impl Check for TokenExpired {
     };
 
     fn token<'e>(token: &'e TrackedToken, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
-        let uses = token.uses.filter(|_| !token.is_replaced)?;
+        if token.is_replaced {
+            return None;
+        }
+        let uses = token.uses?;
         let used_for = uses.last.elapsed(uses.first)?;
         let unused_for = token.expires.elapsed(uses.last)?;
+        // A token that has been idle for much longer than it was ever used has been retired.
         let was_in_use = used_for >= REGULAR_TOKEN_USE && unused_for <= used_for.saturating_mul(3);
         if !was_in_use || !cluster.has_come(token.expires) || cluster.has_passed(EXPIRED_TOKEN_MEMORY, token.expires) {
             return None;

@@ -1,4 +1,5 @@
-//! Less works than a job asks for, and no other check says why. This is what finds the faults that have no check.
+//! Fewer allocations work than a job asks for, and no other check says why. This check finds the faults that have no
+//! check of their own.
 
 use super::support::obstacles::UnfitNode;
 use super::support::waits::AllocWait;
@@ -9,25 +10,22 @@ use crate::cluster::model::statuses::{DeploymentStatus, EvalStatus, HasJobType, 
 use crate::cluster::placement::NodeNeed;
 use crate::cluster::placement::need::Hurdle;
 use crate::fsm::id::Id;
+use crate::fsm::row::{Deployment, Eval};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum TooFewRunning {
-    NotStarted {
-        wait: AllocWait,
-        nodes: NameList,
-    },
-    /// The nodes are those from which a system job is missing.
-    NotPlaced {
-        wait: PlacementWait,
-        nodes: NameList,
-    },
+    /// The allocations on these nodes are placed, but have not started.
+    NotStarted { wait: AllocWait, nodes: NameList },
+    /// An allocation has not been placed. The nodes are those from which a system job is missing.
+    NotPlaced { wait: PlacementWait, nodes: NameList },
 }
 
 /// What an allocation that has not been placed waits for.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PlacementWait {
+    /// The node from which a system job is missing does not fit it.
     Node(UnfitNode),
     DelayedEvaluation(Timestamp),
     Evaluation {
@@ -50,6 +48,7 @@ impl Symptom {
 }
 
 impl TooFewRunning {
+    /// Returns true if a system job is missing from a node that does not fit it.
     pub fn is_kept_from_node(&self) -> bool {
         matches!(self, TooFewRunning::NotPlaced { wait: PlacementWait::Node(_), .. })
     }
@@ -118,18 +117,21 @@ impl Check for TooFewRunning {
         if let Some(stuck) = oldest.filter(|alloc| is_stuck(job, *alloc)) {
             return found(move || not_started(job, stuck, &starting, stuck.tracked.idle_since()));
         }
-        let since = job.short_since().filter(|_| !job.is_explained.get())?;
+        if job.is_explained.get() {
+            return None;
+        }
+        let mut since = job.short_since()?;
         let unplaced = job.unplaced_group();
-        let has_passed = |time| job.cluster.has_passed(time, since);
-        let is_due = match unplaced {
-            _ if job.open.has_outage => true,
-            Some(_) => has_passed(TIME_TO_PLACE) && (has_passed(TIME_TO_START) || !is_busy(job)),
-            // A run that has waited for room gets the usual time to start.
-            None => !job.is_child() && has_passed(WARN_AFTER),
-        };
-        let since = job.tracked.timeline.outage().filter(|_| since.or_earlier).map_or(since, |outage| outage.since);
+        if !job.open.has_outage && !is_overdue(job, unplaced.is_some(), since) {
+            return None;
+        }
+        // The job's outage can have a better start than a snapshot's bound.
+        if since.or_earlier
+            && let Some(outage) = job.tracked.timeline.outage()
+        {
+            since = outage.since;
+        }
         match (unplaced, oldest) {
-            _ if !is_due => None,
             (None, Some(alloc)) => found(move || not_started(job, alloc, &starting, since)),
             (group, _) => found(move || not_placed(job, group, since)),
         }
@@ -155,7 +157,18 @@ impl Check for TooFewRunning {
     }
 }
 
-/// A canary can hang while the group has all that it asks for.
+/// Returns true if the job has been short for longer than a placement or a start should take.
+fn is_overdue(job: &CheckedJob<'_>, is_unplaced: bool, since: Mark) -> bool {
+    let has_passed = |time| job.cluster.has_passed(time, since);
+    if is_unplaced {
+        return has_passed(TIME_TO_PLACE) && (has_passed(TIME_TO_START) || !is_busy(job));
+    }
+    // A run that has waited for room gets the usual time to start.
+    !job.is_child() && has_passed(WARN_AFTER)
+}
+
+/// Returns true if the job is short without this allocation. A canary can hang while its group has all that it asks
+/// for.
 fn is_needed<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> bool {
     let group = job.tracked.allocs.group(&alloc.row.task_group);
     match job.row.job_type() {
@@ -169,9 +182,10 @@ fn is_needed<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> bool {
     }
 }
 
-/// An allocation of a batch job has been at work until its prestart task finished.
+/// Returns since when an allocation has done nothing. That of a batch job was at work until its prestart task finished.
 fn waiting_since(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> Mark {
     let idle = alloc.tracked.idle_since();
+    // Only a service or a system job has `needs`.
     if job.tracked.needs.is_some() {
         return idle;
     }
@@ -180,11 +194,14 @@ fn waiting_since(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> Mark {
     ends.chain([idle]).max_by_key(|at| at.time).unwrap_or(idle)
 }
 
+/// Returns true if the allocation has taken too long to start. One whose client has done nothing yet gets another
+/// limit.
 fn is_stuck(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> bool {
     let is_untouched = alloc.tracked.phase == Some(AllocPhase::Pending) && !alloc.tracked.has_run;
     job.cluster.has_passed(if is_untouched { TIME_TO_START } else { WARN_AFTER }, waiting_since(job, alloc))
 }
 
+/// Returns true if Nomad is still working on the job.
 fn is_busy(job: &CheckedJob<'_>) -> bool {
     job.active_deployment().is_some() || job.unfinished_evals().next().is_some()
 }
@@ -227,26 +244,15 @@ fn not_placed<'e>(job: &'e CheckedJob<'e>, group: Option<&'e str>, since: Mark) 
     let unfit = node
         .zip(group)
         .and_then(|(node, group)| UnfitNode::of(job, group, node, |unmet| !is_busy || unmet.hurdle() != Hurdle::Full));
-    let wait = match (unfit, due, pending, deployment) {
-        (Some(unfit), ..) => PlacementWait::Node(unfit),
-        // An evaluation places nothing for a deployment that has failed or is paused.
-        (.., Some(halted))
-            if halted.status() == DeploymentStatus::Failed || halted.status() == DeploymentStatus::Paused =>
-        {
-            PlacementWait::Deployment { status: halted.status.to_string() }
-        }
-        (_, Some(due), ..) => PlacementWait::DelayedEvaluation(due),
-        _ if cluster.may_be_queued(job.row) => PlacementWait::Pool(job.row.node_pool.to_string()),
-        (_, _, Some(eval), _) => {
-            PlacementWait::Evaluation { trigger: eval.triggered_by.to_string(), status: eval.status.to_string() }
-        }
-        (.., Some(deployment)) => PlacementWait::Deployment { status: deployment.status.to_string() },
-        _ => PlacementWait::Nothing,
+    let wait = match unfit {
+        Some(unfit) => PlacementWait::Node(unfit),
+        None => wait_for_scheduler(job, pending, due, deployment),
     };
-    let broken = objection
+    let broken_node = objection
         .filter(|(_, objection)| matches!(objection, NodeNeed::Driver(_)))
         .map(|(node, _)| node.tracked.name.clone());
-    // An evaluation can come a moment after the loss that it answers, or after the arrival of a node that a system job lacks.
+    // An evaluation can come a moment after the loss that it answers, or after the arrival of a node that a system job
+    // lacks.
     let missing_since = match group.zip(absent.first()) {
         Some((group, node)) => job.tracked.allocs.group(group).and_then(|group| group.lacking.get(*node).copied()),
         None => job.short_since(),
@@ -262,7 +268,7 @@ fn not_placed<'e>(job: &'e CheckedJob<'e>, group: Option<&'e str>, since: Mark) 
     };
     let mut diagnosis = Diagnosis::new(since, TooFewRunning::NotPlaced { wait, nodes })
         .effect(effect)
-        .needing(ProblemObject::Node, broken)
+        .needing(ProblemObject::Node, broken_node)
         .needing_scheduler(pending.is_some_and(|eval| eval.status() == EvalStatus::Pending) && due.is_none());
     diagnosis.finding.reason = objection.map(|(node, _)| node.row.id.to_string());
     diagnosis.finding.evidence.nodes.extend(absent.iter().map(ToString::to_string));
@@ -270,7 +276,34 @@ fn not_placed<'e>(job: &'e CheckedJob<'e>, group: Option<&'e str>, since: Mark) 
     diagnosis.about(job, group.map(|group| JobCauseQuery::MissingAlloc { group, node }))
 }
 
-/// The nodes that have no allocation of a system job's group, the first to lack one first.
+/// Returns what holds up a placement that a node would allow. `due` is set if the `pending` evaluation waits for a
+/// time.
+fn wait_for_scheduler(
+    job: &CheckedJob<'_>,
+    pending: Option<&Eval>,
+    due: Option<Timestamp>,
+    deployment: Option<&Deployment>,
+) -> PlacementWait {
+    let of_deployment = |deployment: &Deployment| PlacementWait::Deployment { status: deployment.status.to_string() };
+    // An evaluation places nothing for a deployment that has failed or is paused.
+    if let Some(halted) = deployment
+        && matches!(halted.status(), DeploymentStatus::Failed | DeploymentStatus::Paused)
+    {
+        return of_deployment(halted);
+    }
+    if let Some(due) = due {
+        return PlacementWait::DelayedEvaluation(due);
+    }
+    if job.cluster.may_be_queued(job.row) {
+        return PlacementWait::Pool(job.row.node_pool.to_string());
+    }
+    if let Some(eval) = pending {
+        return PlacementWait::Evaluation { trigger: eval.triggered_by.to_string(), status: eval.status.to_string() };
+    }
+    deployment.map_or(PlacementWait::Nothing, of_deployment)
+}
+
+/// Returns the nodes that have no allocation of a system job's group, in the order in which they began to lack one.
 fn absent_from<'e>(job: &CheckedJob<'e>, group: Option<&str>) -> Vec<&'e Id> {
     let allocs = &job.tracked.allocs;
     let Some(group) = group.and_then(|group| allocs.group(group)) else { return Vec::new() };

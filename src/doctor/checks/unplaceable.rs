@@ -95,29 +95,28 @@ impl Unplaceable {
 
 /// A sysbatch run that found no node is dead and is never tried again, so the success of a later run ends its problem.
 fn is_outdated_run(job: &CheckedJob<'_>) -> bool {
-    job.is_on_every_node()
-        && job.row.status() == JobStatus::Dead
-        && job
-            .row
-            .parent()
-            .is_some_and(|parent| job.cluster.health.job(&parent).runs().last_success > job.row.indexes.create)
+    let has_later_success = |parent| job.cluster.health.job(&parent).runs().last_success > job.row.indexes.create;
+    job.is_on_every_node() && job.row.status() == JobStatus::Dead && job.row.parent().is_some_and(has_later_success)
 }
 
+/// Finds a placement that an evaluation has reported as failed.
 fn refused<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
     let unplaced = job.tracked.unplaced.as_ref()?;
     let cluster = job.cluster;
-    let last = unplaced.last.index;
+    let last_refusal = unplaced.last.index;
     let eval = job.refusing_eval()?;
     let groups = move || job.groups_refused_by(eval);
     // An evaluation reports no failure during a pause, because it does not try to place anything.
     let is_paused_midway = || {
         !job.tracked.allocs.outdated.is_empty()
-            && job.current_deployment().is_some_and(|last| last.status() == DeploymentStatus::Paused)
+            && job.current_deployment().is_some_and(|deployment| deployment.status() == DeploymentStatus::Paused)
     };
+    // A later evaluation has reported no failure, but it has placed nothing either, and the job still lacks
+    // allocations.
     let is_given_up = || {
         job.is_service()
-            && job.row.job_modify_index < last
-            && job.tracked.allocs.last_placed < last
+            && job.row.job_modify_index < last_refusal
+            && job.tracked.allocs.last_placed < last_refusal
             && (job.unplaced_group().is_some() || is_paused_midway())
     };
     // Constraints are how a system job chooses its nodes. They do not explain why it lacks a node that fits.
@@ -137,6 +136,7 @@ fn refused<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
     found(move || {
         let groups = groups();
         let siblings = job.row.parent().and_then(|parent| cluster.state.summary(&parent)?.children);
+        // A run that only waits for the room of other runs is in a queue.
         let is_queued =
             groups.iter().all(UnplacedGroup::lacks_room) && siblings.is_some_and(|others| others.running > 0);
         let since = unplaced.since;
@@ -151,6 +151,7 @@ fn refused<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         };
         let closest = groups.first().and_then(|group| group.obstacles.first());
         let reason = closest.map(|obstacle| obstacle.without_counts(Tense::Past)).unwrap_or_default();
+        // A canary needs room beside the old allocations, which a setting explains.
         let with_canary = groups
             .iter()
             .filter(|group| job.lacks_canary(&group.name) && RefusedGroup::of(job, group).is_crowded_out());

@@ -5,7 +5,9 @@ use crate::cluster::model::statuses::{HasStatus, NodeStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct VolumeUnreachable {
+    /// The name of the node.
     node: String,
+    /// True if the node was purged or collected.
     is_gone: bool,
 }
 

@@ -5,7 +5,9 @@ use crate::doctor::cluster::tracker::voters::{VoterLoss, WITHOUT_RESERVE};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct VoterLost {
+    /// The addresses of the voters that have left.
     addresses: NameList,
+    /// How many voters remain.
     voters: usize,
 }
 

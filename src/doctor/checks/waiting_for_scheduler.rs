@@ -28,17 +28,21 @@ impl Check for WaitingForScheduler {
             return None;
         }
         let is_short = job.is_short();
-        // A healthy job can have these too.
+        // A healthy job can have evaluations with these triggers too, so they count only if the job is short.
         let routine =
             ["node-update", "deployment-watcher", "max-disconnect-timeout", "alloc-failure", "alloc-reschedule"];
         let is_due = |eval: &Eval| job.cluster.delay_of(eval).is_none_or(|due| job.cluster.has_come(due));
         let matters = move |eval: &&Eval| (is_short || !routine.contains(&eval.triggered_by.as_str())) && is_due(eval);
-        let any = job.pending_evals().find(matters)?;
+        let first_found = job.pending_evals().find(matters)?;
         let pause = job.cluster.pause()?;
         found(move || {
-            let oldest =
-                job.pending_evals().filter(matters).min_by_key(|eval| (eval.indexes.create, &eval.id)).unwrap_or(any);
+            let oldest = job
+                .pending_evals()
+                .filter(matters)
+                .min_by_key(|eval| (eval.indexes.create, &eval.id))
+                .unwrap_or(first_found);
             let since = if oldest.indexes.create > pause.at.index { job.cluster.creation_of(oldest) } else { pause.at };
+            // A delayed evaluation has waited for the scheduler only since it became due.
             let due = job.cluster.delay_of(oldest).filter(|due| due.time > since.time);
             let since = due.map_or(since, |due| Mark { time: due.time, ..job.cluster.by_now() });
             Diagnosis::new(since, WaitingForScheduler { trigger: oldest.triggered_by.to_string() })

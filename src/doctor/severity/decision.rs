@@ -1,4 +1,7 @@
 //! The one function that decides when a symptom is an error. "Severity" in `docs/doctor.md` has the common cases.
+//!
+//! The effect of the symptom and each kind of harm to its job give a time at which somebody should act, and the
+//! earliest of them counts.
 
 #[cfg(test)]
 mod tests;
@@ -59,18 +62,19 @@ pub fn urgency(effect: SymptomEffect, harm: &MeasuredHarm) -> Urgency {
     }
 }
 
-/// A service of low priority is meant to make room for batch jobs, and gets the usual time to return after them.
+/// Returns the earliest urgency of a service of low priority. Such a service is meant to make room for batch jobs, and
+/// gets the usual time to return after them.
 fn while_yielding(yielding: Yielding, harm: &MeasuredHarm) -> Urgency {
     let too_long = harm.down_since.map(|since| Urgency::after(TOLERATED_PREEMPTION, since));
     let not_back = match yielding {
         Yielding::Now => Urgency::Never,
         Yielding::Until(end) => Urgency::after(FAIL_AFTER, end),
     };
-    too_long.into_iter().fold(not_back, Urgency::min)
+    not_back.min(too_long.unwrap_or(Urgency::Never))
 }
 
-/// Returns the severity of a whole problem whose leading symptom has this one. A page must not resolve before its
-/// problem has ended, and a problem that has ended is known by its worst moment.
+/// Returns the severity of a whole problem whose leading symptom has this one. An error pages somebody, and that page
+/// must not resolve while the problem can get worse again. A problem that has ended is known by its worst moment.
 pub fn of_problem(symptom: ProblemSeverity, history: ProblemHistory) -> ProblemSeverity {
     if history.has_paged && (history.has_ended || history.can_relapse) { ProblemSeverity::Error } else { symptom }
 }
@@ -142,6 +146,7 @@ fn of_effect(effect: SymptomEffect, harm: &MeasuredHarm) -> Urgency {
 }
 
 impl RunProgress {
+    /// Returns the time at which both the symptom and the last success are `wait` old.
     fn without_success_for(self, wait: SignedDuration, since: Mark) -> Urgency {
         Urgency::after(wait, since).max(Urgency::after(wait, self.last_success))
     }

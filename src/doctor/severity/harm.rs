@@ -13,15 +13,16 @@ use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 #[derive(Clone, Copy, Debug, Default)]
 pub struct MeasuredHarm {
     pub has_never_worked: bool,
-    /// A service or a system job has lost an allocation that nobody meant to stop, and no replacement is placed.
+    /// True if a service or a system job has lost an allocation that nobody meant to stop, and no replacement is
+    /// placed.
     pub has_unplanned_loss: bool,
-    /// A group has nothing working, and a volume or a plugin that it needs has an error.
+    /// True if a group has nothing working, and a volume or a plugin that it needs has an error.
     pub has_broken_storage: bool,
     /// Since when the job has lacked allocations. Each step of a rolling replacement starts this time anew.
     pub short_since: Option<Mark>,
     /// Since when nothing has been known to work in a group that had been working, and that may still work.
     pub unknown_since: Option<Mark>,
-    /// Most allocations of a group of several have each failed twice or more.
+    /// True if most allocations of a group of several have each failed twice or more.
     pub fails_in_most_allocs: bool,
     /// Set if a service of low priority lacks only what batch jobs have taken from it.
     pub yielding: Option<Yielding>,
@@ -33,22 +34,27 @@ pub struct MeasuredHarm {
     pub other_runs: Option<RunProgress>,
 }
 
+/// For how long a service of low priority has given its room to batch jobs.
 #[derive(Clone, Copy, Debug)]
 pub enum Yielding {
     /// A batch job still holds the room.
     Now,
+    /// The last of those jobs ended at this moment.
     Until(Mark),
 }
 
 /// How a problem has fared, apart from its present symptom.
 #[derive(Clone, Copy, Debug)]
 pub struct ProblemHistory {
+    /// True if the problem has been an error.
     pub has_paged: bool,
     pub has_ended: bool,
-    /// The problem is an outage or a series of failures, so its symptom can ease although nothing has been repaired.
+    /// True if the problem is an outage or a series of failures, so that its symptom can ease although nothing has been
+    /// repaired.
     pub can_relapse: bool,
 }
 
+/// What the successful runs of a parent show.
 #[derive(Clone, Copy, Debug)]
 pub struct RunProgress {
     pub last_success: Mark,
@@ -89,7 +95,7 @@ impl MeasuredHarm {
             short_since: down_since,
             unknown_since: earliest(|outage| outage.down_since.is_none().then_some(outage.since)),
             down_since,
-            all_down_since: earliest(|outage| outage.down_since.filter(|_| outage.wanted > 1)),
+            all_down_since: earliest(|outage| if outage.wanted > 1 { outage.down_since } else { None }),
             yielding: yielding(job),
             ..MeasuredHarm::default()
         }
@@ -99,11 +105,12 @@ impl MeasuredHarm {
 fn fails_in_most_allocs(job: &CheckedJob<'_>) -> bool {
     let repeated = || job.failing_tasks().iter().filter(|failing| failing.run.count > 1);
     job.tracked.timeline.groups().iter().filter(|group| group.wanted > 1).any(|group| {
-        let own = repeated().filter(|failing| failing.alloc.row.task_group == group.name);
-        own.map(|failing| &failing.alloc.row.id).collect::<HashSet<_>>().len() as i64 > group.wanted / 2
+        let of_group = repeated().filter(|failing| failing.alloc.row.task_group == group.name);
+        of_group.map(|failing| &failing.alloc.row.id).collect::<HashSet<_>>().len() as i64 > group.wanted / 2
     })
 }
 
+/// Returns `None` unless a service of low priority lacks only what batch jobs have preempted.
 fn yielding(job: &CheckedJob<'_>) -> Option<Yielding> {
     let preemptors = &job.tracked.allocs.preemptors;
     if preemptors.is_empty() || !job.is_service() || !job.model()?.has_low_priority() {
@@ -140,6 +147,7 @@ fn is_unplanned_loss<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> bool 
     is_taken && !alloc.tracked.is_drained && job.is_missed(alloc) && !job.is_replaced(alloc)
 }
 
+/// Returns since when the job has been short without a step of its deployment or of a drain.
 fn short_without_progress(job: &CheckedJob<'_>) -> Option<Mark> {
     let since = job.short_since()?;
     let of_deployment = job.active_deployment().map(|_| job.tracked.rollout.progressed);

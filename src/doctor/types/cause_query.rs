@@ -20,12 +20,14 @@ pub enum CauseQuery<'e> {
     Act(Box<dyn FnOnce() -> Option<KnownAct> + 'e>),
     /// The allocation with this ID has ended, and still claims the volume.
     Claim(&'e RowKey, &'e Id, &'e TrackedClaim),
+    /// The CSI plugin is unhealthy.
     Plugin(&'e Plugin),
     Job(&'e CheckedJob<'e>, JobCauseQuery<'e>),
 }
 
 pub enum JobCauseQuery<'e> {
     TaskFailure(FailingTask<'e>),
+    /// The runs of a periodic or parameterized job fail.
     FailedRuns(&'e FailedRuns),
     /// The allocation does not start or does not become healthy, although none of its tasks fails.
     Delay(CheckedAlloc<'e>),
@@ -53,6 +55,7 @@ pub enum JobCauseQuery<'e> {
         version: u64,
         entry: Index,
     },
+    /// The allocation runs on a node that its job excludes.
     Misplacement(&'e Alloc),
     /// The deployment failed, although none of its tasks did.
     FailedDeployment(&'e Deployment),

@@ -13,6 +13,7 @@ pub(crate) enum NextCommand {
     History(Vec<String>),
     /// `raftscope why`, for the object with this ID.
     Why(String),
+    /// `raftscope audit`, with `--all` if the count has healed.
     Audit {
         has_healed_too: bool,
     },
@@ -76,7 +77,10 @@ impl NomadCommand {
 
     /// Adds an operand, unless it is empty.
     pub fn with(mut self, operand: impl ToString) -> Self {
-        self.operands.extend(Some(operand.to_string()).filter(|operand| !operand.is_empty()));
+        let operand = operand.to_string();
+        if !operand.is_empty() {
+            self.operands.push(operand);
+        }
         self
     }
 

@@ -51,8 +51,8 @@ fn length(text: &str) -> usize {
     text.chars().count()
 }
 
-/// A value stays with its label, as in `Code: 403` or `not allowed: [a]`. A clause that two callers added in a row
-/// counts once.
+/// Splits an error at its colons. A value stays with its label, as in `Code: 403` or `not allowed: [a]`. A clause that
+/// two callers added in a row counts once.
 fn clauses(error: &str) -> Vec<String> {
     let mut clauses: Vec<String> = Vec::new();
     for part in error.split(": ") {
@@ -77,25 +77,34 @@ fn is_value_of(clause: &str, part: &str) -> bool {
 fn choose(clauses: &[String]) -> Vec<usize> {
     let last = clauses.len().saturating_sub(1);
     let with_name = clauses.iter().position(|clause| clause.contains(['/', '"', '`', '(']));
-    let mut kept: Vec<_> = with_name.filter(|position| *position != last).into_iter().chain([last]).collect();
-    let mut keep = |position: usize| {
-        if kept.contains(&position) {
-            return true;
-        }
-        let wanted = kept.iter().chain([&position]).filter_map(|position| clauses.get(*position));
-        let fits = wanted.map(|clause| length(clause) + ": ".len()).sum::<usize>() <= LONGEST;
-        kept.extend(fits.then_some(position));
-        fits
-    };
+    let mut kept = vec![last];
+    if let Some(position) = with_name
+        && position != last
+    {
+        kept.push(position);
+    }
     // The clause before the last often names the operation that failed, and the first names the system.
-    keep(last.saturating_sub(1));
-    keep(0);
+    keep_if_room(&mut kept, last.saturating_sub(1), clauses);
+    keep_if_room(&mut kept, 0, clauses);
     for position in (0..last).rev() {
-        if !keep(position) {
+        if !keep_if_room(&mut kept, position, clauses) {
             break;
         }
     }
     kept
+}
+
+/// Adds a clause to the `kept` ones, and returns false instead if the excerpt would become too long.
+fn keep_if_room(kept: &mut Vec<usize>, position: usize, clauses: &[String]) -> bool {
+    if kept.contains(&position) {
+        return true;
+    }
+    let wanted = kept.iter().chain([&position]).filter_map(|position| clauses.get(*position));
+    let fits = wanted.map(|clause| length(clause) + ": ".len()).sum::<usize>() <= LONGEST;
+    if fits {
+        kept.push(position);
+    }
+    fits
 }
 
 fn without_middle(clause: &str) -> String {
@@ -113,19 +122,25 @@ fn without_middle(clause: &str) -> String {
 pub(crate) fn common_words<'e>(errors: impl IntoIterator<Item = &'e str>) -> String {
     let mut errors: Vec<_> = errors.into_iter().map(str::split_whitespace).collect();
     let Some(first) = errors.pop() else { return String::new() };
-    let words = first.map(|word| {
+    let mut words = Vec::new();
+    for word in first {
         let others: Vec<_> = errors.iter_mut().map(|words| words.next().unwrap_or_default()).collect();
-        if others.iter().all(|other| *other == word) {
-            return word.to_owned();
-        }
-        let beginnings = word.rmatch_indices(['/', '(']).filter_map(|(at, _)| word.get(..=at));
-        let mut shared = beginnings.filter(|beginning| others.iter().all(|other| other.starts_with(beginning)));
-        let beginning = shared.next().unwrap_or_default();
-        let is_closing = |c: char| ",.:;".contains(c) || (!beginning.is_empty() && ")\"`".contains(c));
-        let end = word.get(word.trim_end_matches(is_closing).len()..).unwrap_or_default();
-        format!("{beginning}…{end}")
-    });
-    words.into_iter().collect::<Vec<_>>().join(" ")
+        words.push(common_part(word, &others));
+    }
+    words.join(" ")
+}
+
+/// Returns the word if the `others` are the same, and otherwise the beginning of a path that they all share.
+fn common_part(word: &str, others: &[&str]) -> String {
+    if others.iter().all(|other| *other == word) {
+        return word.to_owned();
+    }
+    let mut beginnings = word.rmatch_indices(['/', '(']).filter_map(|(at, _)| word.get(..=at));
+    let beginning =
+        beginnings.find(|beginning| others.iter().all(|other| other.starts_with(beginning))).unwrap_or_default();
+    let is_closing = |c: char| ",.:;".contains(c) || (!beginning.is_empty() && ")\"`".contains(c));
+    let end = word.get(word.trim_end_matches(is_closing).len()..).unwrap_or_default();
+    format!("{beginning}…{end}")
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ const SHOWN: usize = 4;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct NameList<T = String> {
     first: Vec<T>,
+    /// How many names were left out.
     more: usize,
 }
 
@@ -42,7 +43,7 @@ impl<T> NameList<T> {
         self.first.is_empty()
     }
 
-    /// The names that a sentence shows.
+    /// Returns the names that a sentence shows.
     pub fn shown(&self) -> impl Iterator<Item = &T> {
         self.first.iter()
     }

@@ -1,4 +1,5 @@
-//! What the nodes that have a problem have in common.
+//! What the nodes that have a problem have in common. A *trait* is a property that several nodes can share, such as
+//! their datacenter or a version of a driver.
 
 use std::collections::BTreeSet;
 
@@ -25,16 +26,16 @@ pub(crate) struct Place {
     pub pool: Option<String>,
     /// The name of the node, if there is only one and the job does not also work on it.
     pub node: Option<String>,
-    /// Most allocations on `node` do not work.
+    /// True if most allocations on `node` do not work.
     pub is_node_failing: bool,
-    /// The job's current version works on another node.
+    /// True if the job's current version works on another node.
     pub works_elsewhere: bool,
     /// How many nodes the cluster has.
     pub cluster_size: usize,
 }
 
 impl Place {
-    /// For a symptom that does not depend on the node, such as a missing key.
+    /// Keeps only the pool, for a symptom that does not depend on the node, such as a missing key.
     pub fn only_pool(self) -> Self {
         Place { pool: self.pool, ..Place::default() }
     }
@@ -42,13 +43,14 @@ impl Place {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct NodeTrait {
-    /// `meta.rack = r7`.
+    /// The trait in words, such as `meta.rack = r7`.
     pub text: String,
     /// How many nodes had the trait when the problem was last described.
     pub nodes: usize,
 }
 
 impl ClusterView<'_> {
+    /// Returns the place of a node's own problem, with the traits that another node has too.
     pub(crate) fn place_of_node(&self, node: &TrackedNode) -> Place {
         if !self.state.has_all(TableName::Nodes) {
             return Place::default();
@@ -72,34 +74,40 @@ impl ClusterView<'_> {
         }
     }
 
+    /// Returns true if at most a quarter of the node's allocations work.
     fn is_failing(&self, node: &Id) -> bool {
         let mut working = 0;
         let mut failing = 0;
         for alloc in self.allocs_on(node).map(|alloc| alloc.tracked) {
             let is_fine =
                 alloc.phase == Some(AllocPhase::Working) && !alloc.tasks.iter().any(|task| task.has_issue(self.now));
-            *(if is_fine { &mut working } else { &mut failing }) += 1;
+            if is_fine {
+                working += 1;
+            } else {
+                failing += 1;
+            }
         }
         working == 0 || 3 * working <= failing
     }
 }
 
 impl CheckedJob<'_> {
-    /// `nodes` are those of the allocations that do not work.
+    /// Returns the place of the allocations that do not work, which are on these nodes.
     pub(crate) fn place(&self, nodes: &BTreeSet<&Id>) -> Option<Place> {
         if !self.cluster.state.has_all(TableName::Nodes) {
             return None;
         }
-        let known = &self.cluster.health.nodes;
+        let all_nodes = &self.cluster.health.nodes;
         let first = *nodes.first()?;
-        let mut place = self.cluster.place_with_all_traits(known.get(first)?);
-        let has = |node: &Id, shared: &NodeTrait| {
-            known.get(node).is_some_and(|node| node.traits.iter().any(|own| **own == shared.text))
+        let mut place = self.cluster.place_with_all_traits(all_nodes.get(first)?);
+        let has_trait = |node: &Id, shared: &NodeTrait| {
+            all_nodes.get(node).is_some_and(|node| node.traits.iter().any(|text| **text == shared.text))
         };
         for node in nodes.iter().skip(1) {
-            place.traits.retain(|shared| has(node, shared));
-            place.pool.take_if(|pool| known.get(*node).is_some_and(|node| *node.pool != **pool));
+            place.traits.retain(|shared| has_trait(node, shared));
+            place.pool.take_if(|pool| all_nodes.get(*node).is_some_and(|node| *node.pool != **pool));
         }
+        // An allocation that runs between two crashes does not show that the job works on its node.
         let unsteady = self.unsteady_on_nodes();
         // That an older version works says nothing about this one.
         let steady = self.tracked.allocs.groups.iter().map(|group| group.count.working).sum::<i64>()
@@ -110,17 +118,18 @@ impl CheckedJob<'_> {
             .allocs
             .working_on
             .iter()
-            .filter(|(node, count)| unsteady.get(node).is_none_or(|bad| bad < count));
+            .filter(|(node, count)| unsteady.get(node).is_none_or(|unsteady_here| unsteady_here < count));
         for (node, _) in working {
             place.works_elsewhere = is_current_working;
-            place.traits.retain(|shared| !has(node, shared));
+            place.traits.retain(|shared| !has_trait(node, shared));
             if place.traits.is_empty() {
                 break;
             }
         }
         let working_here = self.tracked.allocs.working_on.get(first);
-        if nodes.len() == 1 && working_here.is_none_or(|count| unsteady.get(first) >= Some(count)) {
-            place.node = known.get(first).map(|node| node.name.clone());
+        let fails_here = working_here.is_none_or(|count| unsteady.get(first).is_some_and(|unsteady| unsteady >= count));
+        if nodes.len() == 1 && fails_here {
+            place.node = all_nodes.get(first).map(|node| node.name.clone());
             place.is_node_failing = self.cluster.state.known(|| self.cluster.is_failing(first)) == Some(true);
         }
         if !place.traits.is_empty() {

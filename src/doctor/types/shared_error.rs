@@ -10,20 +10,22 @@ pub(crate) struct SharedError {
     pub text: String,
     /// The text without IDs, addresses and names.
     pub pattern: String,
-    /// The key, path or image that the error calls missing or forbidden, or the server that does not answer. Errors about
-    /// two such things are two errors, although they have one pattern.
+    /// The key, path or image that the error calls missing or forbidden, or the server that does not answer. Errors
+    /// about two such things are two errors, although they have one pattern.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub subject: String,
-    /// The error says more than an exit code or a failed health check does, so two objects hardly have it by chance.
+    /// True if the error says more than an exit code or a failed health check does, so that two objects hardly have it
+    /// by chance.
     #[serde(rename = "is_telling")]
     pub is_distinctive: bool,
-    /// The scheduler found too little of a resource. Either the pool is full, or the job asks for too much.
+    /// True if the scheduler found too little of a resource. Either the pool is full, or the job asks for too much.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_shortage: bool,
 }
 
 impl SharedError {
-    /// An error that a client or a server reported as `text`. `names` are those of the job, its parts and its nodes.
+    /// Returns the error that a client or a server reported as `text`. `names` are those of the job, its parts and its
+    /// nodes, which the pattern leaves out.
     pub fn reported(text: &str, error: &ClientError, names: &[&str]) -> Self {
         // The parser has found all names in an error that it recognises, and a job can be called like one of its words.
         let names = if error.kind.reason == FailureReason::Unknown { names } else { &[] };
@@ -41,13 +43,18 @@ impl SharedError {
         }
     }
 
-    /// An error in which every word counts.
+    /// Returns an error in which every word counts.
     pub fn exact(text: &str) -> Self {
-        let (text, pattern) = (text.to_owned(), text.to_owned());
-        SharedError { text, pattern, subject: String::new(), is_distinctive: true, is_shortage: false }
+        SharedError {
+            text: text.to_owned(),
+            pattern: text.to_owned(),
+            subject: String::new(),
+            is_distinctive: true,
+            is_shortage: false,
+        }
     }
 
-    /// An error that unrelated jobs can have.
+    /// Returns an error that unrelated jobs can have.
     pub fn common(text: &str) -> Self {
         SharedError { is_distinctive: false, ..SharedError::exact(text) }
     }
@@ -87,9 +94,11 @@ fn named_things(text: &str) -> String {
         let parts = path.map_or(name, |(_, path)| path).split(['/', '"']);
         parts.filter(|part| !is_id(part)).collect::<Vec<_>>().join("/")
     });
-    names.into_iter().collect::<Vec<_>>().join(" ")
+    names.collect::<Vec<_>>().join(" ")
 }
 
+/// Puts `…` in place of a word that differs between jobs with the same error: an ID, a path, a number or one of the
+/// `names`.
 fn masked(word: &str, names: &[&str]) -> String {
     let core = word.trim_matches(is_punctuation);
     let is_status_code = core.len() <= 3 && core.bytes().all(|byte| byte.is_ascii_digit());

@@ -34,7 +34,7 @@ named_enum! {
 #[serde(default)]
 #[non_exhaustive]
 pub struct ProblemEvidence {
-    /// Children, if the object is their parent.
+    /// The runs that have the problem, if the object is their parent.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub jobs: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -56,6 +56,7 @@ impl ProblemEvidence {
         }
     }
 
+    /// Adds the allocations, nodes and evaluations of another symptom.
     pub(crate) fn add(&mut self, other: ProblemEvidence) {
         self.allocations.extend(other.allocations);
         self.nodes.extend(other.nodes);
@@ -65,9 +66,10 @@ impl ProblemEvidence {
     }
 }
 
+/// A broken object that the object of a problem needs, such as its node or a volume.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct NeededObject {
     pub kind: ProblemObject,
-    /// As [`Problem::object_name`](crate::doctor::Problem::object_name) has it.
+    /// The name, as [`Problem::object_name`](crate::doctor::Problem::object_name) has it.
     pub name: String,
 }

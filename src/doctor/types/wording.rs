@@ -48,7 +48,7 @@ impl Wording {
         if self.audience.wants_brevity() { excerpt(message) } else { message.into() }
     }
 
-    /// `task main ended with exit code 3`.
+    /// Returns words such as `task main ended with exit code 3`.
     pub fn failure(self, failure: &FailedTaskFacts) -> String {
         let mut quoted = failure.clone();
         if let Some(message) = quoted.issue.message_mut() {
@@ -60,11 +60,11 @@ impl Wording {
 
 /// A symptom in words, without the name of its object.
 pub(crate) struct SymptomPhrase {
-    /// `is crash-looping`.
+    /// What is wrong, such as `is crash-looping`.
     pub state: String,
     /// What stands between the state and the reason in a sentence.
     pub separator: &'static str,
-    /// `task main ended with exit code 3, 4 restarts`.
+    /// Why it is wrong, such as `task main ended with exit code 3, 4 restarts`.
     pub reason: Option<String>,
 }
 

@@ -1,4 +1,4 @@
-//! What a check answers.
+//! What a check returns when it has found its symptom. A check builds a [`Diagnosis`] with the methods in this file.
 
 use std::rc::Rc;
 
@@ -27,6 +27,7 @@ pub(crate) const SCHEDULER: &str = "scheduler";
 /// A check found its symptom. Gathering the facts takes longer, so that waits until somebody needs them.
 pub(crate) type LazyDiagnosis<'e> = Box<dyn FnOnce() -> Diagnosis<'e> + 'e>;
 
+/// Returns the answer of a check whose object has the symptom. `describe` runs only if the facts are needed.
 pub(crate) fn found<'e>(describe: impl FnOnce() -> Diagnosis<'e> + 'e) -> Option<LazyDiagnosis<'e>> {
     Some(Box::new(describe))
 }
@@ -44,6 +45,7 @@ impl<'e> Diagnosis<'e> {
         Diagnosis { finding, effect: SymptomEffect::Nothing, cause_query: CauseQuery::Nothing }
     }
 
+    /// Says what the symptom does. Its severity follows from that.
     pub fn effect(self, effect: SymptomEffect) -> Self {
         Diagnosis { effect, ..self }
     }
@@ -52,21 +54,25 @@ impl<'e> Diagnosis<'e> {
         if applies { self.effect(effect) } else { self }
     }
 
+    /// Says how bad the symptom is. A problem that has ended keeps the words of its largest magnitude.
     pub fn magnitude(mut self, magnitude: usize) -> Self {
         self.finding.magnitude = magnitude;
         self
     }
 
+    /// Dates the last event of a series. The problem ends there if no further event comes.
     pub fn last_seen(mut self, at: Mark) -> Self {
         self.finding.last_seen = Some(at);
         self
     }
 
+    /// Makes the problem say how many allocations run, even if all of them do.
     pub fn with_counts(mut self) -> Self {
         self.finding.wants_counts = true;
         self
     }
 
+    /// Gives the error by which the problem is compared with those of other objects.
     pub fn with_error(mut self, error: impl Into<Option<SharedError>>) -> Self {
         self.finding.clues.error = error.into();
         self
@@ -78,6 +84,7 @@ impl<'e> Diagnosis<'e> {
         self
     }
 
+    /// Notes what kind of error a client has reported, such as a refused login to a registry.
     pub fn with_client_error(mut self, error: Option<Rc<ClientError>>) -> Self {
         self.finding.details.error_kind = error.map(|error| error.kind);
         self
@@ -89,6 +96,7 @@ impl<'e> Diagnosis<'e> {
         self
     }
 
+    /// Says on which nodes the symptom is.
     pub fn at(mut self, place: impl Into<Option<Place>>) -> Self {
         self.finding.clues.place = place.into();
         self
@@ -112,14 +120,14 @@ impl<'e> Diagnosis<'e> {
 
     /// Says what the search for a cause has to explain.
     pub fn about(self, job: &'e CheckedJob<'e>, cause_query: impl Into<Option<JobCauseQuery<'e>>>) -> Self {
-        Diagnosis {
-            cause_query: cause_query
-                .into()
-                .map_or(CauseQuery::Nothing, |cause_query| CauseQuery::Job(job, cause_query)),
-            ..self
-        }
+        let cause_query = match cause_query.into() {
+            Some(query) => CauseQuery::Job(job, query),
+            None => CauseQuery::Nothing,
+        };
+        Diagnosis { cause_query, ..self }
     }
 
+    /// Suggests a command that shows more. Without one, the problem suggests the history of its object.
     pub fn next(mut self, command: NextCommand) -> Self {
         self.finding.clues.next = Some(command);
         self
@@ -129,7 +137,7 @@ impl<'e> Diagnosis<'e> {
         self.next(NextCommand::Why(short(id)))
     }
 
-    /// `command` is a subcommand of `nomad` that changes nothing. Those that do are in `advice/`.
+    /// Suggests a subcommand of `nomad`, which must change nothing. Commands that repair belong in `advice/`.
     pub fn next_nomad(self, command: &str, namespace: &str, operand: &str) -> Self {
         self.next(NextCommand::Nomad(NomadCommand::new(command).in_namespace(namespace).with(operand)))
     }
@@ -142,6 +150,7 @@ impl<'e> Diagnosis<'e> {
         self
     }
 
+    /// Cites these allocations and their nodes as evidence.
     pub fn in_allocs<'a>(mut self, allocs: impl IntoIterator<Item = &'a Alloc>) -> Self {
         for alloc in allocs {
             self.finding.evidence.allocations.push(alloc.id.to_string());

@@ -1,4 +1,5 @@
-//! What a check has found. An episode keeps a finding whole, and a problem stores its details and its clues.
+//! What a check has found. The doctor keeps a whole finding while its problem is open, and a ledger stores its details
+//! and its clues.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,39 +15,44 @@ use crate::doctor::types::terms::{NeededObject, ProblemEvidence};
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct CheckFinding {
     pub symptom: Symptom,
-    /// The start counts only when the symptom is new.
+    /// When the symptom began. A symptom that the problem already has keeps its earlier start.
     pub since: Mark,
     /// The last event of a series. A problem that ends because no further event comes has ended with this one.
     pub last_seen: Option<Mark>,
     /// The error or the obstacle. The cause is looked for again when this changes. By default, it is the shared error.
     pub reason: Option<String>,
-    /// Grows as the problem gets worse. One that has ended keeps the words of its worst moment.
+    /// This number grows as the problem gets worse. A problem that has ended keeps the words of its worst moment.
     #[serde(rename = "extent")]
     pub magnitude: usize,
-    /// How many allocations run is worth saying even if all do.
+    /// True if the problem says how many allocations run, even if all of them do.
     pub wants_counts: bool,
     pub evidence: ProblemEvidence,
     pub details: FindingDetails,
     pub clues: FindingClues,
 }
 
-/// Ledgers store these facts for each stage of a problem.
+/// Facts that ledgers store for each symptom of a problem.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct FindingDetails {
+    /// The kind of error that a client has reported.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error_kind: Option<ErrorKind>,
     /// When the last attempt failed, if the error is an outside fault and Nomad is not trying again now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub given_up: Option<Mark>,
+    /// The setting of the job that explains what Nomad does about the symptom.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub setting: Option<DecidingSetting>,
 }
 
-/// These facts lead to related problems and to further evidence. Ledgers store them for a problem's leading stage.
+/// Facts that lead to related problems and to further evidence. Ledgers store them only for the symptom that leads a
+/// problem.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct FindingClues {
+    /// The error by which the problem is compared with those of other objects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<SharedError>,
+    /// The nodes that have the symptom.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub place: Option<Place>,
     /// A broken object that the problem's own object needs.
@@ -55,7 +61,7 @@ pub(crate) struct FindingClues {
     /// The system outside Nomad that the error names.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub external: Option<ExternalSystem>,
-    /// The command that the check suggests, which is the object's history by default. An older ledger has only its text.
+    /// The command that the check suggests, which is the object's history by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<NextCommand>,
 }

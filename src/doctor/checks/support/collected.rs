@@ -7,7 +7,8 @@ use crate::doctor::checks::{CheckedObject, Symptom};
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::types::effect::SymptomEffect;
 
-/// Returns the end of such a job, unless an open problem already reports it, or it is too old to report.
+/// Returns how a batch job ended whose allocation was collected. It returns `None` if an open problem already reports
+/// that end, or if it is too old to report.
 pub fn end_of<'e>(object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Option<&'e RunEnd> {
     let key = match object {
         CheckedObject::Job(job) if !job.open.is_explained => &job.row.key,

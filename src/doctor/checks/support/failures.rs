@@ -28,20 +28,23 @@ use crate::fsm::id::Id;
 pub(crate) struct FailureScope {
     /// Set if only some of a service's allocations fail.
     share: Option<FailingShare>,
-    /// Empty for a crash loop that can move from node to node.
+    /// The nodes on which the task fails. The list is empty for a crash loop that can move from node to node.
     pub nodes: NameList,
     pub next_attempt: Option<Timestamp>,
-    /// The task is known to have run steadily until the first failure, so that even a snapshot has its true time.
+    /// True if the task is known to have run steadily until the first failure, so that even a snapshot has its true
+    /// time.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub follows_steady_run: bool,
 }
 
+/// How many of a service's allocations fail.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct FailingShare {
     failing: i64,
     wanted: i64,
+    /// Set if the job has several groups, and only this one fails.
     group: Option<String>,
-    /// Only canaries fail, which are not among the wanted allocations.
+    /// True if only canaries fail, which are not among the wanted allocations.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     are_canaries: bool,
 }
@@ -56,7 +59,8 @@ impl FailingShare {
         format!("in {failing} of {}{group}", counted(wanted, "allocation"))
     }
 
-    /// The shares of different groups are not compared, because their allocations can have failed for different reasons.
+    /// Returns true if this share is the worse one. Any wanted allocation counts for more than canaries. The shares of
+    /// different groups are not compared, because they can have failed for different reasons.
     fn exceeds(&self, other: &FailingShare) -> bool {
         self.group == other.group && (!self.are_canaries, self.failing) > (!other.are_canaries, other.failing)
     }
@@ -72,7 +76,9 @@ impl FailureScope {
     /// Adds another moment of the same failure. The scope keeps the larger share, and the nodes of both moments.
     pub fn include(&mut self, other: &FailureScope) {
         // A scope without a share does not limit the failure to some allocations.
-        if self.share.as_ref().is_some_and(|own| other.share.as_ref().is_none_or(|other| other.exceeds(own))) {
+        if let Some(share) = &self.share
+            && other.share.as_ref().is_none_or(|other| other.exceeds(share))
+        {
             self.share.clone_from(&other.share);
         }
         if !self.nodes.is_empty() {
@@ -85,7 +91,7 @@ impl FailureScope {
         self.share.as_ref().filter(|share| share.are_canaries).map(FailingShare::words)
     }
 
-    /// The words that follow the symptom, each part with its separator.
+    /// Returns the words that follow the symptom, each part with its separator.
     pub fn words(&self, wording: Wording) -> String {
         let share = self.share.as_ref().map(FailingShare::words);
         let has_moved = self.share.as_ref().is_some_and(|share| share.failing == 1 && self.nodes.len() > 1);
@@ -103,7 +109,8 @@ impl FailureScope {
 }
 
 impl<'e> CheckedJob<'e> {
-    /// Returns the nodes of these allocations, if the job runs on every node. A reader then needs to know which they are.
+    /// Returns the nodes of these allocations, if the job runs on every node. A reader then needs to know which they
+    /// are.
     pub fn nodes_to_name(&self, allocs: impl Iterator<Item = CheckedAlloc<'e>>) -> Option<NameList> {
         self.is_on_every_node().then(|| NameList::of(allocs.map(|alloc| self.cluster.host_of(alloc.row))))
     }
@@ -119,9 +126,9 @@ impl<'e> CheckedJob<'e> {
         let allocs =
             tasks.iter().filter(is_affected).map(|failing| &failing.alloc.row.id).collect::<BTreeSet<_>>().len() as i64;
         let name = &first.alloc.row.task_group;
-        let group = self
-            .group(name)
-            .filter(|_| self.row.groups.len() > 1 && tasks.iter().all(|failing| failing.alloc.row.task_group == *name));
+        let is_one_of_several_groups =
+            self.row.groups.len() > 1 && tasks.iter().all(|failing| failing.alloc.row.task_group == *name);
+        let group = if is_one_of_several_groups { self.group(name) } else { None };
         let wanted = group.map_or(self.wanted(), |group| group.count);
         let is_partial = self.is_service() && (1..self.wanted()).contains(&allocs) && allocs <= wanted;
         let are_canaries = self.is_service() && allocs > 0 && tasks.iter().all(|failing| failing.alloc.is_canary());
@@ -162,7 +169,8 @@ impl<'e> CheckedJob<'e> {
             .next_why(&first.alloc.row.id)
     }
 
-    /// Returns true if failures that seem to begin at `since` can continue a series from before the replay's first state.
+    /// Returns true if failures that seem to begin at `since` can continue a series from before the replay's first
+    /// state.
     pub fn may_have_failed_before_replay(&self, since: Mark) -> bool {
         let is_recent = |at: Mark| since.is_within(UNRELATED_FAILURES, at);
         is_recent(self.cluster.health.replayed_from)
@@ -177,6 +185,7 @@ impl<'e> CheckedJob<'e> {
         if !self.is_child() && tasks.iter().any(|failing| !self.will_retry(failing.alloc)) {
             return SymptomEffect::Stuck;
         }
+        // The failure of a task that the group can do without, such as a sidecar, only holds something up.
         let needs = self.needs();
         if tasks.iter().all(|failing| needs.works_without(&failing.alloc.row.task_group, &failing.task.name)) {
             return SymptomEffect::delay(first.run.first);
@@ -186,13 +195,14 @@ impl<'e> CheckedJob<'e> {
             .map(|failing| failing.run)
             .max_by_key(|run| (run.count, Reverse(run.longest)))
             .unwrap_or(first.run);
+        // A single crash is harmless, because the task is restarted.
         if worst.count == 1 && !worst.failure.is_at_start() {
             return SymptomEffect::Nothing;
         }
         SymptomEffect::Failures { since: first.run.first, count: worst.count, longest_run: worst.longest }
     }
 
-    /// The nodes on which the task has failed in a row, also in the allocations before this one.
+    /// Returns the nodes on which the task has failed in a row, also in the allocations before this one.
     fn nodes_of_run(&self, failing: FailingTask<'e>) -> impl Iterator<Item = &'e Id> + use<'e> {
         let cluster = self.cluster;
         let first = failing.run.first.index;
@@ -213,7 +223,7 @@ impl<'e> CheckedJob<'e> {
         }
     }
 
-    /// An error that a client reported of this task.
+    /// Returns an error that a client has reported of this task, without the names that belong to this job.
     pub fn reported_error(&self, text: &str, alloc: CheckedAlloc<'e>, task: &str) -> SharedError {
         let key = &self.row.key;
         let host = self.cluster.host_of(alloc.row);

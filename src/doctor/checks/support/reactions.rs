@@ -17,7 +17,13 @@ impl<'e> CheckedJob<'e> {
         self.cluster.stored.settings(alloc.row.job.as_ref()?.origin, &alloc.row.task_group)
     }
 
-    fn decide(&self, reaction: NomadReaction, settings: &TaskSettings, group: &str) -> Option<DecidingSetting> {
+    /// Returns the setting behind a reaction, with the name of its group if the job has several.
+    fn deciding_setting(
+        &self,
+        reaction: NomadReaction,
+        settings: &TaskSettings,
+        group: &str,
+    ) -> Option<DecidingSetting> {
         let within = (self.row.groups.len() > 1).then(|| format!("group {group}"));
         Some(DecidingSetting::of(reaction, settings)?.within(within))
     }
@@ -29,12 +35,12 @@ impl<'e> CheckedJob<'e> {
         group: &Arc<str>,
         reaction: NomadReaction,
     ) -> Option<DecidingSetting> {
-        self.decide(reaction, self.cluster.stored.settings(version.origin, group)?.tasks().first()?, group)
+        self.deciding_setting(reaction, self.cluster.stored.settings(version.origin, group)?.tasks().first()?, group)
     }
 
     /// Explains a reaction by the settings of an allocation's group.
     pub fn setting_of(&self, alloc: CheckedAlloc<'_>, reaction: NomadReaction) -> Option<DecidingSetting> {
-        self.decide(reaction, self.settings_of(alloc)?.tasks().first()?, &alloc.row.task_group)
+        self.deciding_setting(reaction, self.settings_of(alloc)?.tasks().first()?, &alloc.row.task_group)
     }
 
     /// Explains why an allocation that was told to stop still runs, unless its settings allow no more time.
@@ -44,7 +50,7 @@ impl<'e> CheckedJob<'e> {
         if self.cluster.has_passed(slowest.time_to_stop().saturating_add(TIME_TO_REPORT), alloc.tracked.stopped?) {
             return None;
         }
-        self.decide(NomadReaction::AwaitsStop, slowest, &alloc.row.task_group)
+        self.deciding_setting(NomadReaction::AwaitsStop, slowest, &alloc.row.task_group)
     }
 
     /// Explains what Nomad does about a task that has failed. A row that the evidence lacks only costs the explanation.
@@ -52,7 +58,7 @@ impl<'e> CheckedJob<'e> {
         let settings = self.settings_of(failing.alloc)?;
         let group = &failing.alloc.row.task_group;
         let current = settings.of_task(&failing.task.name)?;
-        let explain = |reaction| self.decide(reaction, current, group);
+        let explain = |reaction| self.deciding_setting(reaction, current, group);
         if failing.run.failure == TaskFailure::CLEAN_EXIT
             && let Some(setting) = explain(NomadReaction::RestartsAfterExitZero)
         {
@@ -79,6 +85,7 @@ impl<'e> CheckedJob<'e> {
                 self.setting_of_client(failing, current, matches!(retry, Retry::Restart(_)))
             }
         };
+        // A `check_restart` says more than a default policy for retries does.
         if failing.run.failure.is_by_check() && of_retry.as_ref().is_none_or(DecidingSetting::is_routine) {
             return explain(NomadReaction::RestartsForCheck).or(of_retry);
         }
@@ -101,20 +108,23 @@ impl<'e> CheckedJob<'e> {
         }
         let failures = task.restarts.saturating_add(is_given_up.into()).min(run.count as u64) as i64;
         let settings = self.settings_at_placement(alloc)?;
-        let first = settings.of_task(&task.name)?;
-        let reaction = if !first.has_same_restart_policy(current) {
+        let at_placement = settings.of_task(&task.name)?;
+        let reaction = if !at_placement.has_same_restart_policy(current) {
             // A client that starts again takes the new policy, so only its reaction shows which one it has.
             let fits = |policy: &TaskSettings| policy.restarts_after(failures) == is_restarted;
-            (fits(first) && !fits(current)).then_some(NomadReaction::KeepsRestartPolicy)?
+            if !fits(at_placement) || fits(current) {
+                return None;
+            }
+            NomadReaction::KeepsRestartPolicy
         } else if is_given_up {
-            self.cluster
-                .state
-                .known(|| self.will_retry(alloc))?
-                .then_some(NomadReaction::FailsAllocation { failures })?
+            if !self.cluster.state.known(|| self.will_retry(alloc))? {
+                return None;
+            }
+            NomadReaction::FailsAllocation { failures }
         } else {
             NomadReaction::Restarts { failures, longest_run: run.longest, is_delayed }
         };
-        self.decide(reaction, first, group)
+        self.deciding_setting(reaction, at_placement, group)
     }
 
     /// Returns the settings of the version with which the allocation was placed, if Nomad still keeps it.

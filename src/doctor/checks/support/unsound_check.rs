@@ -1,4 +1,5 @@
-//! A health check that does not pass now. Only the answers of a running cluster show that.
+//! A health check that is *unsound*, which means that it does not pass now. Only the answers of a running cluster show
+//! that.
 
 use serde::{Deserialize, Serialize};
 
@@ -19,6 +20,7 @@ pub(crate) struct UnsoundCheck {
     pub kind: CheckKind,
     status: CheckStatus,
     http_code: Option<u16>,
+    /// False if deployments ignore the result of this check.
     is_required: bool,
     /// The allocations in which this check has this status.
     allocs: NameList,
@@ -33,9 +35,10 @@ impl UnsoundCheck {
             |alloc: &CheckedAlloc<'e>| job.check_results(*alloc).into_iter().flat_map(|checks| checks.unsound());
         let worst = unsound(allocs.first()?).next()?;
         let alike = allocs.iter().filter(|alloc| {
-            unsound(alloc).any(|own| own.name == worst.name && own.kind == worst.kind && own.status == worst.status)
+            unsound(alloc)
+                .any(|check| check.name == worst.name && check.kind == worst.kind && check.status == worst.status)
         });
-        let others = allocs.iter().flat_map(unsound).filter(|own| own.name != worst.name);
+        let others = allocs.iter().flat_map(unsound).filter(|check| check.name != worst.name);
         Some(UnsoundCheck {
             name: worst.name.clone(),
             service: worst.service.clone(),
@@ -44,11 +47,11 @@ impl UnsoundCheck {
             http_code: worst.http_code,
             is_required: worst.is_required,
             allocs: NameList::of(alike.map(|alloc| short(&alloc.row.id))),
-            others: NameList::of(others.map(|own| own.name.clone())),
+            others: NameList::of(others.map(|check| check.name.clone())),
         })
     }
 
-    /// `check "alive" of service web has the status failure (HTTP 503) in allocation 0a1b2c3d`.
+    /// Returns words such as `check "alive" of service web has the status failure (HTTP 503) in allocation 0a1b2c3d`.
     pub fn words(&self, tense: Tense) -> String {
         let UnsoundCheck { name, service, allocs, others, .. } = self;
         let code = self.http_code.map(|code| format!(" (HTTP {code})")).unwrap_or_default();

@@ -13,15 +13,15 @@ use crate::doctor::types::shared_error::SharedError;
 use crate::doctor::types::wording::Wording;
 use crate::types::Index;
 
+/// Each `alloc` is a short ID, and each `task` is the name of a task.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum AllocWait {
-    Unreported {
-        alloc: String,
-    },
-    Unstarted {
-        alloc: String,
-    },
+    /// The client has not reported on the allocation.
+    Unreported { alloc: String },
+    /// The client has the allocation, but has not started its tasks.
+    Unstarted { alloc: String },
+    /// The allocation waits for the end of `alloc`, which it replaces on the same node.
     Predecessor {
         alloc: String,
         /// A task of the predecessor that still runs.
@@ -29,19 +29,12 @@ pub(crate) enum AllocWait {
         /// What the client said when it began to stop the predecessor.
         message: Option<String>,
     },
-    Prestart {
-        task: String,
-        prestart: String,
-    },
-    Restart {
-        task: String,
-        due: Option<Timestamp>,
-        is_routine: bool,
-    },
-    Step {
-        task: String,
-        message: String,
-    },
+    /// The task waits for a prestart task to finish.
+    Prestart { task: String, prestart: String },
+    /// The task waits for its restart, which is routine if it has exited with 0 by design.
+    Restart { task: String, due: Option<Timestamp>, is_routine: bool },
+    /// The client is at a step that takes time, such as the download of an image.
+    Step { task: String, message: String },
 }
 
 impl AllocWait {
@@ -57,11 +50,11 @@ impl AllocWait {
         let prestart = tasks
             .iter()
             .find(|task| task.running_since.is_some() && lifecycle_phase(&task.name) == Some(LifecyclePhase::Prestart));
-        for own in pending() {
-            let task = own.name.to_string();
-            match &own.pending {
+        for pending_task in pending() {
+            let task = pending_task.name.to_string();
+            match &pending_task.pending {
                 // The task waits for the prestart task, whatever its last event was.
-                _ if prestart.is_some() && lifecycle_phase(&own.name) != Some(LifecyclePhase::Prestart) => {}
+                _ if prestart.is_some() && lifecycle_phase(&pending_task.name) != Some(LifecyclePhase::Prestart) => {}
                 Some(TaskWait::Restart { due, is_routine }) => {
                     let due = Mark::at(Index(0), *due);
                     let due = if job.is_given_up_by(due, alloc) { None } else { due.time };
@@ -76,10 +69,12 @@ impl AllocWait {
                 Some(TaskWait::Turn) | None => {}
             }
         }
-        let previous = job.cluster.alloc(&alloc.row.previous).filter(|previous| !previous.row.is_client_terminal());
-        if let Some(previous) = previous.filter(|previous| {
-            !alloc.tracked.has_run && previous.row.is_server_terminal() && previous.row.node_id == alloc.row.node_id
-        }) {
+        if let Some(previous) = job.cluster.alloc(&alloc.row.previous)
+            && !alloc.tracked.has_run
+            && previous.row.is_server_terminal()
+            && !previous.row.is_client_terminal()
+            && previous.row.node_id == alloc.row.node_id
+        {
             let running = previous.tracked.tasks.iter().find(|task| task.running_since.is_some());
             return AllocWait::Predecessor {
                 alloc: short(&previous.row.id),
@@ -87,11 +82,9 @@ impl AllocWait {
                 message: job.kill_message(previous),
             };
         }
-        match pending().next().zip(prestart) {
-            Some((task, prestart)) => {
-                AllocWait::Prestart { task: task.name.to_string(), prestart: prestart.name.to_string() }
-            }
-            None if pending().next().is_none() => AllocWait::Unreported { alloc: short(&alloc.row.id) },
+        let Some(task) = pending().next() else { return AllocWait::Unreported { alloc: short(&alloc.row.id) } };
+        match prestart {
+            Some(prestart) => AllocWait::Prestart { task: task.name.to_string(), prestart: prestart.name.to_string() },
             None => AllocWait::Unstarted { alloc: short(&alloc.row.id) },
         }
     }
@@ -136,6 +129,7 @@ impl AllocWait {
         }
     }
 
+    /// Returns the wait as an error that can be compared with those of other jobs.
     pub fn error<'e>(&self, job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> SharedError {
         match self {
             AllocWait::Step { task, message } => {

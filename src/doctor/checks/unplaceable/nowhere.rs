@@ -15,9 +15,10 @@ pub(super) fn check<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
     let is_batch = job.row.job_type().is_batch();
     let submitted = job.row.job_modify_index;
     let evals = job.cluster.state.evals_of(&job.row.key);
-    let own_eval =
+    // The evaluation of a submission is in the same entry, or in the next one before Nomad wrote both together.
+    let submission_eval =
         evals.filter(|eval| (submitted..=submitted.next()).contains(&eval.indexes.create)).min_by_key(|eval| &eval.id);
-    let has_been_tried = match own_eval {
+    let has_been_tried = match submission_eval {
         Some(eval) => eval.status() == EvalStatus::Complete,
         // Garbage collection removes the allocations of a batch job together with its evaluation.
         None => !is_batch && submitted < job.cluster.now.index,
@@ -33,7 +34,7 @@ pub(super) fn check<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
     found(move || {
         let state = &job.cluster.state;
         let update = state.as_far_as_known(|| excluding_update(job));
-        let evaluated = own_eval.map_or(job.tracked.submitted, |eval| job.cluster.creation_of(eval));
+        let evaluated = submission_eval.map_or(job.tracked.submitted, |eval| job.cluster.creation_of(eval));
         let since = match update {
             _ if is_batch => evaluated,
             Some(ExcludingUpdate { at, is_certain: true }) => at,
@@ -69,7 +70,8 @@ fn is_idle(job: &CheckedJob<'_>) -> bool {
         && (groups.iter().all(|group| group.nodes.is_empty()) || has_never_run(job))
 }
 
-/// A node that was taken out of service after the job's last update has a problem of its own, and still fits the job.
+/// Returns true if no node fits the group. A node that was taken out of service after the job's last update has a
+/// problem of its own, and still counts as fitting.
 fn fits_no_node<'e>(job: &'e CheckedJob<'e>, group: &str) -> bool {
     job.cluster.state.depend_on(TableName::Nodes);
     let answer = job.with_next_alloc(job.row.origin, group, |next| {
@@ -97,6 +99,7 @@ struct ExcludingUpdate {
     is_certain: bool,
 }
 
+/// Goes back through the job's versions for as long as they have neither run nor had a node.
 fn excluding_update<'e>(job: &'e CheckedJob<'e>) -> Option<ExcludingUpdate> {
     let history = job.history();
     for version in history.until(job.row.job_modify_index) {
@@ -116,6 +119,7 @@ fn excluding_update<'e>(job: &'e CheckedJob<'e>) -> Option<ExcludingUpdate> {
     None
 }
 
+/// Returns true if a node that had joined by the moment `since` fits a group of this version.
 fn has_node<'e>(job: &'e CheckedJob<'e>, version: &Job, since: Mark) -> bool {
     enabled_groups(version).any(|group| {
         let nodes = job.cluster.nodes().filter(|node| node.row.indexes.create <= since.index);
@@ -125,6 +129,7 @@ fn has_node<'e>(job: &'e CheckedJob<'e>, version: &Job, since: Mark) -> bool {
     })
 }
 
+/// Returns true if this version of the job, or a later one, has had an allocation.
 fn has_run_since(job: &CheckedJob<'_>, version: JobVersion<'_>) -> bool {
     if let Some(parent) = job.row.parent() {
         return job.cluster.health.job(&parent).runs().last_success > version.at().index;
@@ -134,7 +139,7 @@ fn has_run_since(job: &CheckedJob<'_>, version: JobVersion<'_>) -> bool {
             .allocs()
             .map(|alloc| alloc.version())
             .chain(job.tracked.steady_version)
-            .any(|own| own >= version.number())
+            .any(|number| number >= version.number())
 }
 
 /// Returns true if the job has run before this version, and a run after it would have left a trace.
@@ -147,7 +152,8 @@ fn has_run_until(job: &CheckedJob<'_>, version: JobVersion<'_>) -> bool {
         && (job.cluster.has_seen_all_since(version.at().index) || job.rows().next().is_some() || has_lost_stability)
 }
 
-/// A pool may be empty on purpose, and an autoscaler may have removed the nodes that the job chooses.
+/// Returns an effect only if the job has lost its nodes by mistake. A pool may be empty on purpose, and an autoscaler
+/// may have removed the nodes that the job chooses.
 fn effect<'e>(job: &'e CheckedJob<'e>, update: Option<ExcludingUpdate>) -> SymptomEffect {
     if update.is_some_and(|update| update.is_certain) {
         return SymptomEffect::Stuck;
@@ -157,7 +163,7 @@ fn effect<'e>(job: &'e CheckedJob<'e>, update: Option<ExcludingUpdate>) -> Sympt
     let mut nodes: Vec<_> = job
         .cluster
         .nodes()
-        .filter(|node| node.takes_work() && groups.iter().any(|own| own.reaches(node.tracked)))
+        .filter(|node| node.takes_work() && groups.iter().any(|group| group.reaches(node.tracked)))
         .collect();
     // A sysbatch job without a failed evaluation had no node in its pool when it was tried.
     if nodes.is_empty() || job.row.job_type().is_batch() {

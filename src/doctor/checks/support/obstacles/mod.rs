@@ -1,4 +1,8 @@
-//! Why a job finds no node, as the facts of a symptom: the unmet needs of the nearest nodes, or else the scheduler's words.
+//! Why a job finds no node, as the facts of a symptom.
+//!
+//! The scheduler reports only the first unmet need of each node. raftscope therefore compares each group with the nodes
+//! itself, and names the unmet needs of the *nearest* nodes, which lack the least. If that comparison cannot explain
+//! the failure, the scheduler's own reasons are quoted.
 
 mod later_acts;
 mod one_node;
@@ -30,6 +34,7 @@ use quoted::QuotedReason;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Obstacles {
     groups: Vec<GroupObstacles>,
+    /// The evaluation that could not place these groups.
     evaluated: Mark,
     /// The acts since then that the scheduler has not answered.
     later_acts: NameList<LaterAct>,
@@ -39,12 +44,13 @@ pub(crate) struct Obstacles {
     /// The IDs of the nodes that lack a system job.
     #[serde(skip)]
     pub lacking: Vec<String>,
+    /// The names of those nodes.
     lacking_names: NameList,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct GroupObstacles {
-    /// Set if the job has several.
+    /// The name of the group, if the job has several.
     name: Option<String>,
     /// The version of the allocation that found no node, if that allocation is a canary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -54,6 +60,7 @@ struct GroupObstacles {
     compared: Option<ComparedGroup>,
     /// The nodes that would fit, and why each takes no work.
     absent: NameList<AbsentNode>,
+    /// The scheduler's own reasons.
     reasons: Vec<QuotedReason>,
     pool: String,
 }
@@ -61,6 +68,7 @@ struct GroupObstacles {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 struct AbsentNode {
     name: String,
+    /// Why the node takes no work, such as `down` or `draining`.
     #[serde(rename = "standing")]
     status_word: String,
 }
@@ -89,7 +97,7 @@ impl Obstacles {
     fn of_version<'e>(job: &'e CheckedJob<'e>, origin: Origin, groups: Vec<UnplacedGroup>, evaluated: Mark) -> Self {
         let cluster = job.cluster;
         let all_needs = if origin == job.row.origin { job.needs() } else { cluster.stored.needs(origin) };
-        let mut found = Vec::new();
+        let mut obstacles_of_groups = Vec::new();
         let mut needed = None;
         let mut later_acts = Vec::new();
         if job.row.job_modify_index > evaluated.index {
@@ -98,19 +106,24 @@ impl Obstacles {
         for group in groups {
             let needs = all_needs.group(&group.name);
             let demand = cluster.stored.demand(origin, &group.name.as_str().into());
-            let mut own = GroupObstacles {
+            let mut obstacles = GroupObstacles {
                 name: (job.row.groups.len() > 1).then(|| group.name.clone()),
                 canary_of: (origin == job.row.origin && job.lacks_canary(&group.name)).then_some(job.row.version),
                 compared: None,
                 absent: NameList::of([]),
-                reasons: group.obstacles.iter().map(|one| QuotedReason::new(one.clone(), needs, demand)).collect(),
+                reasons: group
+                    .obstacles
+                    .iter()
+                    .map(|obstacle| QuotedReason::new(obstacle.clone(), needs, demand))
+                    .collect(),
                 pool: needs.map(|needs| needs.pool.clone()).unwrap_or_default(),
             };
             job.with_next_alloc(origin, &group.name, |next| {
                 let fits = next.compare_sample();
-                own.compared = next.nearest(&fits).map(|nodes| ComparedGroup { group: group.name.clone(), nodes });
-                if let (None, Some(needs)) = (&own.compared, needs) {
-                    own.absent = absent_nodes(&next.compare_all());
+                obstacles.compared =
+                    next.nearest(&fits).map(|nodes| ComparedGroup { group: group.name.clone(), nodes });
+                if let (None, Some(needs)) = (&obstacles.compared, needs) {
+                    obstacles.absent = absent_nodes(&next.compare_all());
                     later_acts.extend(later_acts::since(evaluated.index, job, &group, needs, next));
                 }
                 if needed.is_none() {
@@ -120,11 +133,11 @@ impl Obstacles {
                     needed = broken_node(&fits);
                 }
             });
-            found.push(own);
+            obstacles_of_groups.push(obstacles);
         }
         let lacking = || job.tracked.allocs.groups.iter().flat_map(|group| group.lacking.keys());
         Obstacles {
-            groups: found,
+            groups: obstacles_of_groups,
             evaluated,
             later_acts: NameList::of(later_acts),
             needed,
@@ -133,7 +146,8 @@ impl Obstacles {
         }
     }
 
-    /// Whether a volume has been registered since the evaluation. Before 2.0.5, that does not wake the scheduler.
+    /// Returns true if a volume has been registered since the evaluation. Before Nomad 2.0.5, that does not wake the
+    /// scheduler.
     pub fn needs_evaluation(&self) -> bool {
         self.later_acts.shown().any(|act| matches!(act, LaterAct::VolumeRegistered { .. }))
     }
@@ -195,10 +209,12 @@ impl Obstacles {
     }
 }
 
-/// The scheduler may not have seen the newest version yet.
+/// Returns the version of the job that an evaluation has tried to place, which need not be the newest.
 fn version_at(job: &CheckedJob<'_>, evaluated: Mark) -> Origin {
-    let history = (job.row.job_modify_index > evaluated.index).then(|| job.own_history());
-    let tried = history.and_then(|history| history.jobs().rfind(|one| one.job_modify_index < evaluated.index));
+    if job.row.job_modify_index <= evaluated.index {
+        return job.row.origin;
+    }
+    let tried = job.own_history().jobs().rfind(|version| version.job_modify_index < evaluated.index);
     tried.map_or(job.row.origin, |version| version.origin)
 }
 
@@ -209,6 +225,7 @@ fn absent_nodes(fits: &[NodeFit<'_>]) -> NameList<AbsentNode> {
     )
 }
 
+/// Returns a volume of the group that has a stuck claim, or the unhealthy plugin of one.
 fn broken_storage(job: &CheckedJob<'_>, group: &str) -> Option<NeededObject> {
     let cluster = job.cluster;
     let storage = &job.cluster.tracker.storage;
@@ -227,9 +244,9 @@ fn broken_storage(job: &CheckedJob<'_>, group: &str) -> Option<NeededObject> {
 fn broken_node(fits: &[NodeFit<'_>]) -> Option<NeededObject> {
     let lacks_only_drivers = |fit: &NodeFit<'_>| {
         !fit.is_usable()
-            && fit.unmet.iter().filter(|own| own.hurdle() != Hurdle::Full).all(|own| {
-                matches!(own.need, Need::Driver { .. })
-                    && (own.has.lack == Lack::Unhealthy || fit.node.lacks_every_driver())
+            && fit.unmet.iter().filter(|unmet| unmet.hurdle() != Hurdle::Full).all(|unmet| {
+                matches!(unmet.need, Need::Driver { .. })
+                    && (unmet.has.lack == Lack::Unhealthy || fit.node.lacks_every_driver())
             })
     };
     let broken =
@@ -244,16 +261,19 @@ impl GroupObstacles {
             if ["", "default"].contains(&&*self.pool) { String::new() } else { format!(" in node pool {}", self.pool) };
         let reasons = self.compared.as_ref().map(|compared| compared.nodes.reasons()).unwrap_or_default();
         // The deciding need is one that no node meets, or else one that is not merely the author's choice of nodes.
-        let deciding = reasons.iter().min_by_key(|own| {
-            (own.scope == ReasonScope::Some, own.scope == ReasonScope::Some && own.hurdle() == Hurdle::Excluded)
+        let deciding = reasons.iter().min_by_key(|reason| {
+            (
+                reason.scope == ReasonScope::Some,
+                reason.scope == ReasonScope::Some && reason.hurdle() == Hurdle::Excluded,
+            )
         });
         let Some(reason) = deciding else { return self.quoted_error(&pool) };
         if let Need::Resource { name, .. } = reason.need {
             // Several resources can be short, and the comparison fails whenever an allocation has just ended. The
             // scheduler's word is steadier.
             let text = format!("{} was exhausted{pool}", name.name());
-            let own = SharedError { is_shortage: true, ..SharedError::exact(&text) };
-            return Some(self.quoted_error(&pool).filter(|error| error.is_shortage).unwrap_or(own));
+            let compared = SharedError { is_shortage: true, ..SharedError::exact(&text) };
+            return Some(self.quoted_error(&pool).filter(|error| error.is_shortage).unwrap_or(compared));
         }
         let is_on_some = reason.scope == ReasonScope::Some;
         let nodes = if is_on_some { &reason.nodes.names[..] } else { &[] };
@@ -264,11 +284,14 @@ impl GroupObstacles {
         })
     }
 
+    /// Returns the scheduler's reason for the nodes that came closest. `pool` is the clause that names the node pool.
     fn quoted_error(&self, pool: &str) -> Option<SharedError> {
-        let is_filter =
-            |own: &QuotedReason| matches!(Blocker::quoted(&own.obstacle), Blocker::Constraint(_) | Blocker::Other);
-        let is_named = |own: &&QuotedReason| !matches!(own.obstacle, Obstacle::UnnamedConstraint { .. });
-        let closest = self.reasons.iter().filter(is_named).min_by_key(|own| is_filter(own)).or(self.reasons.first())?;
+        let is_filter = |reason: &QuotedReason| {
+            matches!(Blocker::quoted(&reason.obstacle), Blocker::Constraint(_) | Blocker::Other)
+        };
+        let is_named = |reason: &&QuotedReason| !matches!(reason.obstacle, Obstacle::UnnamedConstraint { .. });
+        let closest =
+            self.reasons.iter().filter(is_named).min_by_key(|reason| is_filter(reason)).or(self.reasons.first())?;
         Some(SharedError {
             is_shortage: matches!(closest.obstacle, Obstacle::Exhausted { .. }),
             // A constraint is known to exclude every node only if the scheduler names nothing else.
@@ -277,12 +300,15 @@ impl GroupObstacles {
         })
     }
 
+    /// The reasons are in the past tense once they are outdated, but the absent nodes are always described as they are
+    /// now.
     fn words(&self, of_reasons: Tense, of_nodes: Tense) -> String {
         let absent = self.absent.words(|node| format!("{} {} {}", node.name, of_nodes.is(), node.status_word));
         let quoted = self.reasons.iter().map(|reason| reason.words(of_reasons));
         let words = match &self.compared {
             Some(compared) => compared.nodes.words(of_reasons),
-            None => quoted.chain(Some(absent).filter(|absent| !absent.is_empty())).collect::<Vec<_>>().join(", "),
+            None if absent.is_empty() => quoted.collect::<Vec<_>>().join(", "),
+            None => quoted.chain([absent]).collect::<Vec<_>>().join(", "),
         };
         match (self.canary_of, &self.name) {
             (Some(version), Some(name)) => format!("for a canary of version {version} in group {name}, {words}"),

@@ -11,11 +11,17 @@ use crate::doctor::cluster::view::CheckedNode;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub(crate) enum UnfitNode {
-    Compared { unmet: Vec<NeedReason> },
-    Stored { node: String, reason: Unfitness },
+    Compared {
+        unmet: Vec<NeedReason>,
+    },
+    /// Only the ledgers of 0.6.0 and earlier have this form.
+    Stored {
+        node: String,
+        reason: Unfitness,
+    },
 }
 
-/// A reason in the ledgers of 0.6.0 and earlier.
+/// Why a node does not fit, as the ledgers of 0.6.0 and earlier have it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Unfitness {
@@ -40,8 +46,8 @@ impl UnfitNode {
             let fit = next.compare(node);
             fit.unmet
                 .iter()
-                .filter(|own| matters(own))
-                .map(|own| NeedReason::of(own, [&fit], ReasonScope::Some))
+                .filter(|unmet_need| matters(unmet_need))
+                .map(|unmet_need| NeedReason::of(unmet_need, [&fit], ReasonScope::Some))
                 .collect::<Vec<_>>()
         })?;
         (!unmet.is_empty()).then_some(UnfitNode::Compared { unmet })
@@ -49,14 +55,16 @@ impl UnfitNode {
 
     pub fn words(&self, tense: Tense) -> String {
         match self {
-            UnfitNode::Compared { unmet } => unmet.iter().map(|one| one.words(tense)).collect::<Vec<_>>().join("; "),
+            UnfitNode::Compared { unmet } => {
+                unmet.iter().map(|reason| reason.words(tense)).collect::<Vec<_>>().join("; ")
+            }
             UnfitNode::Stored { node, reason } => format!("{node} {}", reason.words(tense)),
         }
     }
 }
 
 impl Unfitness {
-    /// The words that follow the name of the node.
+    /// Returns the words that follow the name of the node.
     pub fn words(&self, tense: Tense) -> String {
         match self {
             Unfitness::Pool(pool) => format!("{} in node pool {pool}", tense.is()),

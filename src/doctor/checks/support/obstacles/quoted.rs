@@ -15,11 +15,13 @@ pub(super) struct QuotedReason {
     detail: Detail,
 }
 
-/// Only the ledgers of 0.6.0 and earlier have `Holders` and `EmptyPool`.
+/// What the job asks for, as an addition to the scheduler's reason. Only the ledgers of 0.6.0 and earlier have
+/// `Holders` and `EmptyPool`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Detail {
     Nothing,
+    /// The host volumes that the group needs.
     Names(NameList),
     /// The jobs and reservations that hold a port.
     Holders(NameList),
@@ -28,7 +30,7 @@ enum Detail {
         datacenters: Vec<String>,
         pool: Option<String>,
     },
-    /// `600 MB`.
+    /// How much the group needs of an exhausted resource, such as `600 MB`.
     Demand(String),
     EmptyPool(String),
 }
@@ -45,8 +47,11 @@ impl QuotedReason {
                 _ => Detail::Nothing,
             },
             (Obstacle::NoNodes, Some(needs), _) => {
-                let pool = Some(&needs.pool).filter(|pool| !["", "default"].contains(&pool.as_str()));
-                Detail::Reach { datacenters: needs.datacenters.clone(), pool: pool.cloned() }
+                let is_default = ["", "default"].contains(&needs.pool.as_str());
+                Detail::Reach {
+                    datacenters: needs.datacenters.clone(),
+                    pool: (!is_default).then(|| needs.pool.clone()),
+                }
             }
             (_, Some(needs), _) if Blocker::quoted(&obstacle) == Blocker::HostVolume => {
                 Detail::Names(NameList::of(needs.host_volumes.iter().map(|need| need.source.clone())))
