@@ -1,4 +1,7 @@
 //! Makes the report of a replay, with what partial evidence has left unchecked.
+//!
+//! Evidence is *partial* if it lacks tables or rows, as a printed state or a running cluster can. A *topic* is a group
+//! of checks that need the same tables, and a [`CheckGap`] says how much those checks may have missed.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -68,31 +71,44 @@ impl Doctor<'_> {
                 && verdict::nothing_checked(&audit.doubts).is_none()
                 && gap < CheckGap::OwnSymptoms;
             report.complete = limits.answered && gap == CheckGap::None;
-            if let Some(checks) = &self.tracker.health.live_checks {
-                for (reason, allocs) in checks.unread_counts() {
-                    limits.add_unread_checks(allocs, &reason.sentence(allocs, &checks.silent_nodes));
-                }
-            }
-            if let Some(sentence) = self.checks_in_grace(&report, state, scope) {
-                limits.add_sentence(&sentence);
-            }
-            let names_token =
-                report.problems.iter().any(|one| one.cause.as_ref().is_some_and(|cause| cause.accessor.is_some()));
-            let lacks_names = state.coverage().is_some_and(|coverage| coverage.of(TableName::AclTokens).is_missing());
-            if limits.source == PartialSource::Live && names_token && lacks_names {
-                limits.add_detail("Only a management token can see the names of tokens.");
-            }
-            if limits.source == PartialSource::Live && !report.complete && limits.text.is_empty() {
-                limits.add_detail("Not every check could be made, because it needs rows that were not read.");
-            }
-            let is_about_jobs = matches!(question.subject, None | Some(Subject::Job(_)));
-            let has_reason = limits.source == PartialSource::Live && is_about_jobs && !limits.short_text.is_empty();
-            if !limits.answered && !has_reason {
-                limits.short_text.clone_from(&limits.text);
-            }
+            self.add_sentences(&mut limits, &report, state, DoctorQuestion { scope, ..question });
             report.coverage = Some(limits);
         }
         report.suggesting_log(replay)
+    }
+
+    /// Says what else the answer lacks, apart from whole tables.
+    fn add_sentences(
+        &self,
+        limits: &mut CoverageLimits,
+        report: &DoctorReport,
+        state: &State,
+        question: DoctorQuestion<'_>,
+    ) {
+        if let Some(checks) = &self.tracker.health.live_checks {
+            for (reason, allocs) in checks.unread_counts() {
+                limits.add_unread_checks(allocs, &reason.sentence(allocs, &checks.silent_nodes));
+            }
+        }
+        if let Some(sentence) = self.checks_in_grace(report, state, question.scope) {
+            limits.add_sentence(&sentence);
+        }
+        let is_live = limits.source == PartialSource::Live;
+        let names_token =
+            report.problems.iter().any(|problem| problem.cause.as_ref().is_some_and(|cause| cause.accessor.is_some()));
+        let lacks_names = state.coverage().is_some_and(|coverage| coverage.of(TableName::AclTokens).is_missing());
+        if is_live && names_token && lacks_names {
+            limits.add_detail("Only a management token can see the names of tokens.");
+        }
+        if is_live && !report.complete && limits.text.is_empty() {
+            limits.add_detail("Not every check could be made, because it needs rows that were not read.");
+        }
+        // If the question has no answer, even the short text must say why.
+        let is_about_jobs = matches!(question.subject, None | Some(Subject::Job(_)));
+        let has_reason = is_live && is_about_jobs && !limits.short_text.is_empty();
+        if !limits.answered && !has_reason {
+            limits.short_text.clone_from(&limits.text);
+        }
     }
 
     /// Returns the topics that could add a problem to this answer, or a reason or a cause to one of its problems.
@@ -119,7 +135,7 @@ impl Doctor<'_> {
         if jobs.iter().any(|job| mounts_csi_volume(job)) {
             tables.extend([TableName::CsiVolumes, TableName::CsiPlugins]);
         }
-        for problem in report.problems.iter().filter(|one| one.open && scope.includes(&one.object_key())) {
+        for problem in report.problems.iter().filter(|problem| problem.open && scope.includes(&problem.object_key())) {
             if problem.links.clues.needs.as_ref().is_some_and(|needed| needed.kind == ProblemObject::Scheduler) {
                 tables.insert(TableName::SchedulerConfig);
             }
@@ -141,32 +157,34 @@ impl Doctor<'_> {
         topics::OF_DOCTOR.iter().copied().filter(is_relevant).collect()
     }
 
-    /// A check that fails in some new allocations is not a problem yet, but somebody may be looking for it.
+    /// Returns a sentence about the health checks that fail in some new allocations. That is not a problem yet, but
+    /// somebody may be looking for it.
     fn checks_in_grace(&self, report: &DoctorReport, state: &State, scope: QuestionScope<'_>) -> Option<String> {
         let health = &self.tracker.health;
-        let names = health.live_checks.as_ref()?.all().filter_map(|(id, checks)| {
-            let job = &state.alloc(id)?.job_key;
-            let check = checks.unsound().find(|check| check.is_fatal())?;
-            let is_listed =
-                || report.problems.iter().any(|one| one.is_early_check_failure() && one.object_key() == *job);
-            (health.alloc(id).check_health == CheckHealth::Starting && scope.includes(job) && !is_listed())
-                .then(|| format!("{} in job {}", health_check(&check.name, None), job_name(job)))
-        });
-        let names: Vec<_> = names.into_iter().collect::<BTreeSet<_>>().into_iter().collect();
+        let mut names = BTreeSet::new();
+        for (id, checks) in health.live_checks.as_ref()?.all() {
+            let Some(job) = state.alloc(id).map(|alloc| &alloc.job_key) else { continue };
+            let Some(check) = checks.unsound().find(|check| check.is_fatal()) else { continue };
+            let is_listed = || {
+                report.problems.iter().any(|problem| problem.is_early_check_failure() && problem.object_key() == *job)
+            };
+            if health.alloc(id).check_health == CheckHealth::Starting && scope.includes(job) && !is_listed() {
+                names.insert(format!("{} in job {}", health_check(&check.name, None), job_name(job)));
+            }
+        }
+        if names.is_empty() {
+            return None;
+        }
         let verb = if names.len() == 1 { "fails" } else { "fail" };
-        (!names.is_empty()).then(|| {
-            format!(
-                "{} {verb} in new allocations, which still have time to become healthy.",
-                capitalized(&first_few(&names))
-            )
-        })
+        let subject = capitalized(&first_few(&names.into_iter().collect::<Vec<_>>()));
+        Some(format!("{subject} {verb} in new allocations, which still have time to become healthy."))
     }
 
     fn worst_gap(&self, is_asked: impl Fn(&CheckTarget) -> bool) -> CheckGap {
         self.episodes.gaps.iter().filter(|(target, _)| is_asked(target)).map(|(_, gap)| *gap).max().unwrap_or_default()
     }
 
-    /// A question without a name is answered if every job could be checked.
+    /// Returns the gap in the answer to a question without a name, which is answered if every job could be checked.
     fn gap_of_jobs(&self, limits: &CoverageLimits, scope: QuestionScope<'_>) -> CheckGap {
         if limits.lacks_namespace
             || limits.lacks_jobs
@@ -178,13 +196,14 @@ impl Doctor<'_> {
         self.worst_gap(|target| matches!(target, CheckTarget::Job(job) if scope.includes(job))).max(of_others)
     }
 
+    /// Returns the gap in the answer about one object.
     pub(super) fn gap_of(&self, subject: &Subject, state: &State) -> CheckGap {
         let known = KnownState::new(state);
         match subject {
             _ if !known.is_partial() => CheckGap::None,
             Subject::Job(key) => self.gap_of_job(key, state),
             Subject::Node(id, _) if known.node(id).is_none() => CheckGap::OwnSymptoms,
-            Subject::Node(id, _) => self.worst_gap(|target| matches!(target, CheckTarget::Node(own) if own == id)),
+            Subject::Node(id, _) => self.worst_gap(|target| matches!(target, CheckTarget::Node(node) if node == id)),
             Subject::Object(object) if object.kind.table() == TableName::Namespaces => {
                 let scope = QuestionScope::Namespace(&object.key.id);
                 let limits = CoverageLimits::new(state, topics::OF_DOCTOR, scope);
@@ -200,7 +219,7 @@ impl Doctor<'_> {
             Subject::Token(..) => CheckGap::None,
             Subject::Alloc(id) => self.gap_of_owner(state.alloc(id).map(|alloc| &alloc.job_key), state),
             Subject::Eval(id) => self.gap_of_owner(state.eval(id).map(|eval| &eval.job), state),
-            Subject::Deployment(id) => self.gap_of_owner(state.deployment(id).map(|own| &own.job), state),
+            Subject::Deployment(id) => self.gap_of_owner(state.deployment(id).map(|deployment| &deployment.job), state),
         }
     }
 
@@ -208,14 +227,15 @@ impl Doctor<'_> {
         job.map_or(CheckGap::OwnSymptoms, |job| self.gap_of_job(job, state))
     }
 
-    /// The problems of a job include those of its runs, and its wrong counts.
+    /// Returns the gap in the answer about a job, whose problems include those of its runs and its wrong counts.
     fn gap_of_job(&self, key: &JobKey, state: &State) -> CheckGap {
         if !topics::OF_EVERY_JOB.iter().all(|topic| topic.can_judge(key, state.coverage())) {
             return CheckGap::OwnSymptoms;
         }
-        let is_own = |job: &JobKey| job == key || state.job(job).and_then(|job| job.parent()).as_ref() == Some(key);
+        let is_job_or_run =
+            |job: &JobKey| job == key || state.job(job).and_then(|job| job.parent()).as_ref() == Some(key);
         let has_counts = topics::OF_AUDIT.iter().all(|topic| topic.can_judge(key, state.coverage()));
         let of_counts = if has_counts { CheckGap::None } else { CheckGap::OtherObjects };
-        self.worst_gap(|target| matches!(target, CheckTarget::Job(job) if is_own(job))).max(of_counts)
+        self.worst_gap(|target| matches!(target, CheckTarget::Job(job) if is_job_or_run(job))).max(of_counts)
     }
 }

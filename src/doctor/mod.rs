@@ -136,14 +136,17 @@ pub(crate) use view::summary::StatusSummary;
 #[doc(hidden)]
 pub use watch::IncidentWatch;
 
-/// The reader of acts forgets deleted jobs and nodes once in so many entries.
+/// Once in this many entries, the doctor forgets what it knows of deleted jobs and nodes.
 const SWEEP_ENTRIES: u64 = 4096;
 
 /// Finds the problems in a replay. Its memory follows what is alive, apart from the resolved problems.
 pub struct Doctor<'b> {
+    /// Reads the fields that the state's rows leave in the log.
     stored: StoredValues<'b>,
     reader: ActReader<'b>,
+    /// What the checks need to know of the past.
     tracker: Tracker,
+    /// The problems that are open, and those that have ended since they were last forgotten.
     episodes: Episodes,
     now: Mark,
     /// `None` unless somebody wants status summaries.
@@ -152,14 +155,16 @@ pub struct Doctor<'b> {
     pub(crate) stops: Option<StopLog>,
     snapshots: Vec<SnapshotInfo>,
     schedule: Schedule,
+    /// True once the replay has handed over its first state.
     has_base: bool,
-    /// The doctor has taken over the memory in a checkpoint.
+    /// True if the doctor has taken over the memory in a checkpoint.
     has_resumed: bool,
+    /// True if the evidence lacks some tables or rows, as a printed state or a running cluster can.
     has_partial_state: bool,
 }
 
 impl<'b> Doctor<'b> {
-    /// For a replay that has not run yet.
+    /// Returns a doctor for a replay that has not run yet.
     pub fn new(replay: &Replay, bodies: &'b dyn Bodies) -> Self {
         // The entries before the base can use tokens that are older than the log.
         let mut stored = StoredValues::new(bodies);
@@ -190,20 +195,21 @@ impl<'b> Doctor<'b> {
         self.stored.secret_values = values;
     }
 
-    /// The last entry or snapshot that was examined.
+    /// Returns the last entry or snapshot that was examined.
     pub fn now(&self) -> Mark {
         self.now
     }
 
-    /// The resolved problems and the open ones. `state` is that of the replay.
+    /// Returns the resolved problems and the open ones. `state` is that of the replay.
     pub fn problems(&self, state: &State) -> Vec<Problem> {
         let mut problems = self.problems_after(Duration::ZERO, state, DescriptionSource::Checks);
         final_pass(&mut problems);
         problems.into_iter().map(|problem| problem.render(self.now)).collect()
     }
 
-    /// Returns the problems as they would be after `quiet` passes without a new entry, before the final pass.
-    /// It changes nothing, so what the doctor says of an entry never depends on when that was read.
+    /// Returns the problems as they would be after `quiet` passes without a new entry. They have yet to be weighed
+    /// against each other by [`final_pass`]. This changes nothing, so what the doctor says of an entry never depends on
+    /// when that was read.
     pub(crate) fn problems_after(
         &self,
         quiet: Duration,
@@ -211,12 +217,10 @@ impl<'b> Doctor<'b> {
         source: DescriptionSource,
     ) -> Vec<ProblemRecord> {
         let now = self.now.after(quiet);
-        let cluster =
-            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, now, ChangeSource::Entry);
-        self.episodes.problems(&cluster, &self.schedule.outstanding(now), source)
+        self.episodes.problems(&self.cluster_at(now, state), &self.schedule.outstanding(now), source)
     }
 
-    /// Each service and system job that is not stopped, in no order.
+    /// Returns the availability of each service and system job that is not stopped, in no order.
     pub(crate) fn availabilities<'s>(
         &'s self,
         state: &'s State,
@@ -226,12 +230,12 @@ impl<'b> Doctor<'b> {
         judged.filter_map(move |job| Some((&job.key, availability(&job.key)?)))
     }
 
-    /// The last snapshot that the doctor had to take its state from.
+    /// Returns the last snapshot that the doctor had to take its state from.
     pub(crate) fn replayed_from(&self) -> Index {
         self.tracker.health.replayed_from.index
     }
 
-    /// How many leaders were elected in the hour before `now`, as far as the entries show.
+    /// Returns how many leaders were elected in the hour before `now`, as far as the entries show.
     pub(crate) fn elections_in_last_hour(&self, now: Mark) -> usize {
         self.tracker.recent_elections.iter().filter(|at| now.is_within(RECENT_ELECTIONS, **at)).count()
     }
@@ -265,11 +269,10 @@ impl<'b> Doctor<'b> {
         };
     }
 
-    /// What is true of the watched subject apart from its problems. `state` is that of the replay.
+    /// Returns what is true of the watched subject apart from its problems. `state` is that of the replay.
     pub(crate) fn summary(&mut self, subject: Subject, state: &State) -> Option<StatusSummary> {
         let status = self.take_statuses().pop().map(|change| change.status);
-        let cluster =
-            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, ChangeSource::Entry);
+        let cluster = self.cluster_at(self.now, state);
         if self.gap_of(&subject, state) == CheckGap::OwnSymptoms {
             return None;
         }
@@ -277,8 +280,7 @@ impl<'b> Doctor<'b> {
     }
 
     fn is_taken_down(&self, job: &JobKey, state: &State) -> bool {
-        let cluster =
-            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, ChangeSource::Entry);
+        let cluster = self.cluster_at(self.now, state);
         cluster.state.known(|| status::derive::of_job(job, &cluster).is_taken_down()) == Some(true)
     }
 
@@ -290,8 +292,7 @@ impl<'b> Doctor<'b> {
             return None;
         }
         let row = state.job(key)?;
-        let cluster =
-            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, ChangeSource::Entry);
+        let cluster = self.cluster_at(self.now, state);
         let job = cluster::job::CheckedJob::new(&cluster, row);
         Some(DeployMoment::of(&job, &self.problems(state), self.now.time?))
     }
@@ -304,15 +305,22 @@ impl<'b> Doctor<'b> {
         self.episodes.forget_resolved();
     }
 
-    /// False if the body of a row could not be read, or the evidence lacks rows, so that a check may have missed something.
+    /// Returns false if the body of a row could not be read, or the evidence lacks rows, so that a check may have
+    /// missed something.
     pub fn is_complete(&self) -> bool {
         self.stored.was_all_readable() && !self.has_partial_state
+    }
+
+    /// Returns the cluster as the checks see it, for a question between two entries.
+    fn cluster_at<'s>(&'s self, now: Mark, state: &'s State) -> ClusterView<'s> {
+        ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, now, ChangeSource::Entry)
     }
 
     fn advance(&mut self, index: Index, time: Option<EntryTime>) {
         self.now = Mark { index, time: time.map(|at| at.time).or(self.now.time), or_earlier: false };
     }
 
+    /// Runs the checks on the targets that are due, and updates only the counts of the postponed jobs.
     fn examine(&mut self, Agenda { due, postponed }: Agenda, state: &State, change_source: ChangeSource) {
         for target in &due {
             if let CheckTarget::Job(key) = target {
@@ -321,16 +329,10 @@ impl<'b> Doctor<'b> {
         }
         let cluster =
             ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, change_source);
-        let mut examine = |episodes: &mut Episodes, target: &CheckTarget| {
-            episodes.examine(target, &cluster);
-            if let Some(time) = cluster.recheck.take() {
-                self.schedule.recheck(time, target);
-            }
-        };
         for target in &due {
-            examine(&mut self.episodes, target);
+            examine_target(target, &cluster, &mut self.episodes, &mut self.schedule);
             if let Some(dead) = self.episodes.dead_namesake(target, &cluster) {
-                examine(&mut self.episodes, &dead);
+                examine_target(&dead, &cluster, &mut self.episodes, &mut self.schedule);
             }
         }
         for target in std::mem::take(&mut self.episodes.unjudged) {
@@ -348,7 +350,8 @@ impl<'b> Doctor<'b> {
         }
         if let Some(statuses) = &mut self.statuses {
             for target in due.iter().chain(&postponed) {
-                if cluster.state.known(|| statuses.note(target, &cluster)).is_none() {
+                let is_status_known = cluster.state.known(|| statuses.note(target, &cluster)).is_some();
+                if !is_status_known {
                     self.episodes.gaps.insert(target.clone(), CheckGap::OwnSymptoms);
                 }
             }
@@ -356,17 +359,20 @@ impl<'b> Doctor<'b> {
         self.episodes.revise(&ClusterView { change_source: ChangeSource::Entry, ..cluster }, &due);
     }
 
+    /// Takes the state of a snapshot or a restored backup.
     fn load(&mut self, state: &State, index: Index) {
         self.stored.learn_variables(state);
         self.stored.copies.clone_from(&state.job_copies);
-        let heard = self.tracker.health.now();
+        let last_entry = self.tracker.health.now();
         let snapshot = self.snapshots.iter().find(|snapshot| snapshot.index == index);
-        let taken = snapshot.and_then(clock::taken_at).map(|at| at.time);
-        let time = heard.time.filter(|_| heard.index == index).or(taken).or(self.now.time);
-        let time = time.or_else(|| Mark::at(index, state.allocs().map(|alloc| alloc.modify_time).max()?).time);
+        // These are the sources of the state's time, the best first.
+        let of_entry = if last_entry.index == index { last_entry.time } else { None };
+        let of_snapshot = snapshot.and_then(clock::taken_at).map(|at| at.time);
+        let of_allocs = || Mark::at(index, state.allocs().map(|alloc| alloc.modify_time).max()?).time;
+        let time = of_entry.or(of_snapshot).or(self.now.time).or_else(of_allocs);
         self.now = Mark { index, time, or_earlier: false };
         if let Some(statuses) = &mut self.statuses {
-            statuses.is_after_gap = heard.index != index;
+            statuses.is_after_gap = last_entry.index != index;
         }
         self.tracker.load(state, &self.stored, self.now);
         if let Some(snapshot) = snapshot {
@@ -385,12 +391,20 @@ impl<'b> Doctor<'b> {
     }
 }
 
+/// Runs the checks on one target. If one of them waits for a time, the target is examined again then.
+fn examine_target(target: &CheckTarget, cluster: &ClusterView<'_>, episodes: &mut Episodes, schedule: &mut Schedule) {
+    episodes.examine(target, cluster);
+    if let Some(time) = cluster.recheck.take() {
+        schedule.recheck(time, target);
+    }
+}
+
 fn snapshots_of(evidence: &Evidence) -> Vec<SnapshotInfo> {
     evidence.snapshots.iter().map(|snapshot| snapshot.info().clone()).collect()
 }
 
-/// The doctor needs what people did, the failures of deployments, and periodic launches. Other acts of a job's scope are
-/// slow to read.
+/// Returns which acts to read from an entry. The doctor needs what people did, the failures of deployments, and
+/// periodic launches. Other acts of a job's scope are slow to read.
 fn scope_for(message: Option<&Message<'_>>) -> Scope {
     match message {
         Some(Message::DeploymentStatusUpdate(_) | Message::DeploymentAllocHealth(_)) => Scope::Job,
@@ -410,18 +424,18 @@ impl Subscriber for Doctor<'_> {
     }
 
     fn unreplayed(&mut self, record: &Record<'_>) {
-        // No state may follow a hole, and the tracker must go on fitting the last one.
+        // If no later snapshot bridges this hole in the log, the tracker must go on fitting the last state.
         if self.has_base && self.snapshots.iter().all(|taken| taken.index < record.index) {
             return;
         }
-        let own_time = EntryTime::of_record(record).map(|at| at.time);
-        let time = own_time.or(self.tracker.health.now().time);
+        let entry_time = EntryTime::of_record(record).map(|at| at.time);
+        let time = entry_time.or(self.tracker.health.now().time);
         self.tracker.advance(Mark { index: record.index, time, or_earlier: false });
         let message = decode(record);
         self.stored.variables.learn_entry(record.data);
         self.reader.scope = scope_for(message.as_ref());
         self.reader.unreplayed(record);
-        self.tracker.note_acts(self.reader.acts.drain(..), own_time.is_some());
+        self.tracker.note_acts(self.reader.acts.drain(..), entry_time.is_some());
         let request = |message| TrackedRequest { message, data: record.data, state: None, stored: &self.stored };
         self.tracker.unreplayed(record, message.as_ref().map(request), &self.reader.senders);
     }

@@ -1,7 +1,8 @@
 //! The diagnosis of a log that is being followed.
 //!
 //! A doctor forgets the problems that have ended, and a new replay begins later than the last one did. Either would
-//! give an open incident another ID. So the watch remembers the ended problems, and has each new doctor adopt the open ones.
+//! give an open incident another ID. So the watch remembers the ended problems, and has each new doctor adopt the open
+//! ones.
 //!
 //! Between entries, it examines what has become due on a copy of the open problems. The doctor itself moves only with
 //! entries, so a ledger does not depend on when its log was read.
@@ -20,14 +21,16 @@ use super::problems::wrong_count;
 use super::view::report::DoctorReport;
 use super::{Doctor, advice, incidents};
 use crate::audit::fault::Fault;
+use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::DECISION_MEMORY;
 use crate::replay::Replay;
 use crate::replay::follow::StartCause;
 use crate::types::Index;
 use quiet::{QuietClock, QuietTime};
 
+/// Makes one report after another on a growing log, in which each incident keeps its ID.
 pub struct IncidentWatch {
-    /// For suggested commands.
+    /// The path of the log, for suggested commands.
     path: PathBuf,
     /// The ended problems of the incidents that are open, or that a later problem can still continue. It also has those
     /// on which the repair of an open problem rests.
@@ -66,7 +69,7 @@ impl IncidentWatch {
         let mut open = self.recorded.take().map_or_else(|| std::mem::take(&mut self.open), |waiting| waiting.problems);
         open.retain(|problem| problem.since.index <= known_through);
         self.earlier.retain(|_, problem| problem.closed().is_some_and(|closed| closed <= known_through));
-        let (wrong_counts, problems): (Vec<_>, _) = open.into_iter().partition(|one| one.is_wrong_count());
+        let (wrong_counts, problems): (Vec<_>, _) = open.into_iter().partition(|problem| problem.is_wrong_count());
         self.wrong_counts = wrong_counts.into_iter().map(|problem| (problem.key(), problem)).collect();
         let handed_over = known_through.max(replay.base.index());
         self.recorded = Some(RecordedProblems { problems, known_through, handed_over });
@@ -80,7 +83,7 @@ impl IncidentWatch {
         self.wrong_counts.clear();
     }
 
-    /// Makes the doctor forget its resolved problems.
+    /// Returns the report at the doctor's last entry, and makes the doctor forget its resolved problems.
     pub fn diagnose(&mut self, doctor: &mut Doctor<'_>, faults: &[Fault], replay: &Replay) -> DoctorReport {
         if let Some(recorded) = self.recorded.take().filter(|recorded| recorded.known_through > Index(0)) {
             doctor.adopt(recorded, replay.state());
@@ -90,7 +93,8 @@ impl IncidentWatch {
         report
     }
 
-    /// `problems` are those that have ended since the last report, if the doctor has already forgotten them.
+    /// Returns the report at the doctor's last entry. `problems` are those that have ended since the last report, if
+    /// the doctor has already forgotten them.
     pub(crate) fn report(
         &mut self,
         doctor: &Doctor<'_>,
@@ -120,16 +124,22 @@ impl IncidentWatch {
         }
         let all = self.open.iter().chain(self.earlier.values()).cloned().collect();
         let report = DoctorReport::of_records(all, now, replay.reached.is_sure() && doctor.is_complete(), &self.path);
+        self.forget_unneeded(&report, now);
+        report.suggesting_log(replay)
+    }
+
+    /// Forgets the ended problems on which neither an incident nor a repair in the next report can depend.
+    fn forget_unneeded(&mut self, report: &DoctorReport, now: Mark) {
         let may_go_on = |problem: &&Problem| match problem.until {
             None => problem.open,
             Some(until) => incidents::can_be_continued(&problem.record) && now.is_within(DECISION_MEMORY, until),
         };
-        let unfinished: HashSet<_> = report.problems.iter().filter(may_go_on).map(|one| &one.incident).collect();
-        let needed = report.problems.iter().filter(|problem| unfinished.contains(&problem.incident));
+        let unfinished: HashSet<_> =
+            report.problems.iter().filter(may_go_on).map(|problem| &problem.incident).collect();
+        let members = report.problems.iter().filter(|problem| unfinished.contains(&problem.incident));
         let recoveries = advice::recoveries(report.problems.iter().map(|problem| &problem.record));
-        let needed: HashSet<_> = needed.map(|problem| &problem.id).chain(&recoveries).collect();
+        let needed: HashSet<_> = members.map(|problem| &problem.id).chain(&recoveries).collect();
         self.earlier.retain(|id, _| needed.contains(id));
-        report.suggesting_log(replay)
     }
 }
 

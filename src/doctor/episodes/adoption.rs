@@ -1,8 +1,8 @@
 //! Continues the problems that an earlier replay recorded, under their IDs and with their starts.
 //!
-//! Each recorded problem joins the episode that this replay has for the same object and topic. If garbage collection
-//! has removed its symptom, there is no such episode, and the record alone makes one. The checks then decide as usual
-//! whether the episode goes on.
+//! An *episode* is the doctor's memory of one open problem. Each recorded problem joins the episode that this replay
+//! has for the same object and topic. If garbage collection has removed its symptom, there is no such episode, and the
+//! record alone makes one. The checks then decide as usual whether the episode goes on.
 
 use std::collections::BTreeSet;
 
@@ -30,13 +30,15 @@ pub(crate) struct RecordedProblems {
 
 /// Returns what a recorded problem is about. The other kinds of objects have no symptom that a snapshot can lack.
 fn target_of(problem: &ProblemRecord) -> Option<CheckTarget> {
-    let own = problem.object_key();
+    let listed_as = problem.object_key();
     let is_of_parent = problem.check.info()?.family == CheckFamily::FailedRuns;
+    // The problem of a single run is listed under its parent.
     let child = if is_of_parent { None } else { problem.evidence.jobs.first() };
     match problem.object_kind {
-        ProblemObject::Job => {
-            Some(CheckTarget::Job(child.map_or(own.clone(), |id| JobKey::new(own.namespace.clone(), &**id))))
-        }
+        ProblemObject::Job => Some(CheckTarget::Job(match child {
+            Some(id) => JobKey::new(listed_as.namespace.clone(), &**id),
+            None => listed_as,
+        })),
         ProblemObject::Node => problem.evidence.nodes.first().map(|id| CheckTarget::Node(Id::new(id))),
         ProblemObject::Servers => Some(CheckTarget::Servers),
         _ => None,
@@ -53,13 +55,14 @@ impl ProblemRecord {
 }
 
 impl Episodes {
-    /// Whether a recorded problem is open under its own ID.
+    /// Returns true if a recorded problem is open under its own ID.
     pub fn follows(&self, problem: &ProblemRecord) -> bool {
-        self.episode_for(problem).is_some_and(|own| own.has_id(&problem.id))
+        self.episode_for(problem).is_some_and(|episode| episode.has_id(&problem.id))
     }
 
     /// Removes the recorded problems that do not go on: those that this replay has seen end since the handover, and
-    /// those that have come back for a new reason. Forgets what had ended by the handover, which the record knows better.
+    /// those that have come back for a new reason. Forgets what had ended by the handover, which the record knows
+    /// better.
     pub fn remove_ended(&mut self, recorded: &mut RecordedProblems) {
         let RecordedProblems { problems, known_through, handed_over } = recorded;
         self.resolved.retain(|ended| ended.closed().is_some_and(|closed| closed > *handed_over));
@@ -70,12 +73,12 @@ impl Episodes {
                 *ended = problem.continued(ended);
                 return false;
             }
-            let own = self.episode_for(problem).and_then(Episode::open_problem);
-            !own.is_some_and(|own| own.has_cause_after(*known_through))
+            let found = self.episode_for(problem).and_then(Episode::open_problem);
+            !found.is_some_and(|found| found.has_cause_after(*known_through))
         });
     }
 
-    /// Returns the targets that must be examined again.
+    /// Continues the recorded problems, and returns the targets that must be examined again.
     pub fn adopt(&mut self, recorded: RecordedProblems, cluster: &ClusterView<'_>) -> Vec<CheckTarget> {
         let RecordedProblems { mut problems, known_through, .. } = recorded;
         // An older release has the failed deployment of an outage as a problem of its own, which joins the outage.
@@ -95,14 +98,15 @@ impl Episodes {
             revisions.examined.extend(adopted.iter().cloned());
         }
         let examples = adopted.iter().filter_map(|key| self.open.get(key)?.example.clone());
-        examples.into_iter().collect::<BTreeSet<_>>().into_iter().collect()
+        examples.collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     fn episode_for(&self, problem: &ProblemRecord) -> Option<&Episode> {
         self.open.get(&self.key_for(problem)?)
     }
 
-    /// Without the start of an outage, this replay may have taken one of its stages for a problem of its own.
+    /// Drops the episodes that are stages of an adopted outage. Without the start of that outage, this replay has taken
+    /// them for problems of their own.
     fn discard_stages_of(&mut self, outage: &EpisodeKey, adopted: &BTreeSet<EpisodeKey>, cluster: &ClusterView<'_>) {
         let mut checks: Vec<_> = self.open.get(outage).into_iter().flat_map(Episode::checks).collect();
         if cluster.health.job(&outage.object).timeline.ongoing_outage(cluster.now).is_some() {
@@ -111,7 +115,7 @@ impl Episodes {
         for check in checks {
             let key = EpisodeKey { topic: ProblemTopic::Check(check), object: outage.object.clone() };
             let target = CheckTarget::Job(key.object.clone());
-            let is_of_job = self.open.get(&key).is_some_and(|own| own.example.as_ref() == Some(&target));
+            let is_of_job = self.open.get(&key).is_some_and(|episode| episode.example.as_ref() == Some(&target));
             if is_of_job && !adopted.contains(&key) {
                 if let Some(revisions) = &mut self.revisions {
                     revisions.forget(&key);
@@ -133,7 +137,8 @@ impl Episodes {
         Some(if problem.is_outage() || is_stage { of_outage } else { of_check })
     }
 
-    /// Returns `None` if nothing can show whether the problem goes on. `is_first` is false if another has joined the episode.
+    /// Adds a recorded problem to the episode with this key. It returns `None` if nothing can show whether the problem
+    /// goes on. `is_first` is false if another problem has already joined the episode.
     fn continue_recorded(
         &mut self,
         key: &EpisodeKey,

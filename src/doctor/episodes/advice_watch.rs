@@ -15,9 +15,12 @@ pub(super) struct AdviceWatch {
     /// What the advice for a target depends on, if that is more than the target itself.
     #[serde(with = "crate::cluster::acts::pairs")]
     inputs: BTreeMap<CheckTarget, AdviceInputs>,
+    /// The targets whose advice can change with time alone, the soonest first.
     by_expiry: BTreeSet<(Timestamp, CheckTarget)>,
+    /// For each object, the targets whose advice depends on it.
     #[serde(with = "crate::cluster::acts::pairs")]
     by_dependency: BTreeMap<CheckTarget, BTreeSet<CheckTarget>>,
+    /// The targets whose advice depends on the nodes, and on how full they are.
     reading_nodes: BTreeSet<CheckTarget>,
 }
 
@@ -27,7 +30,9 @@ impl AdviceWatch {
         if inputs == AdviceInputs::default() {
             return;
         }
-        self.by_expiry.extend(inputs.expires.map(|time| (time, target.clone())));
+        if let Some(time) = inputs.expires {
+            self.by_expiry.insert((time, target.clone()));
+        }
         for dependency in &inputs.dependencies {
             self.by_dependency.entry(dependency.clone()).or_default().insert(target.clone());
         }
@@ -43,7 +48,9 @@ impl AdviceWatch {
             self.by_expiry.remove(&(time, target.clone()));
         }
         for dependency in &inputs.dependencies {
-            if self.by_dependency.get_mut(dependency).is_some_and(|all| all.remove(target) && all.is_empty()) {
+            let Some(dependents) = self.by_dependency.get_mut(dependency) else { continue };
+            dependents.remove(target);
+            if dependents.is_empty() {
                 self.by_dependency.remove(dependency);
             }
         }
@@ -54,9 +61,11 @@ impl AdviceWatch {
         self.inputs.get(target).is_some_and(|inputs| inputs.has_expired(now))
     }
 
-    /// Returns the targets whose advice may have changed with the `changed` ones, with the room on a node, or with time.
+    /// Returns the targets whose advice may have changed with the `changed` ones, with the room on a node, or with
+    /// time.
     pub fn outdated(&self, changed: &[CheckTarget], has_room_changed: bool, now: Mark) -> BTreeSet<CheckTarget> {
-        let expired = self.by_expiry.iter().map(|(_, target)| target).take_while(|own| self.has_expired(own, now));
+        let expired =
+            self.by_expiry.iter().map(|(_, target)| target).take_while(|target| self.has_expired(target, now));
         let dependents = changed.iter().filter_map(|target| self.by_dependency.get(target)).flatten();
         let mut outdated: BTreeSet<_> = expired.chain(dependents).cloned().collect();
         if has_room_changed || changed.iter().any(|target| matches!(target, CheckTarget::Node(_))) {

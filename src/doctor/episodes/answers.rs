@@ -1,4 +1,7 @@
-//! Turns the open episodes into problems, either on request or as revisions after each entry.
+//! Turns the open episodes into problems, either on request or after each entry.
+//!
+//! An *episode* is the doctor's memory of one open problem. A *revision* is the problem as it was after one entry,
+//! which a ledger stores. If several targets share an episode, its words describe one of them, the *example*.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -35,7 +38,7 @@ fn dependencies(episode: &Episode, cluster: &ClusterView<'_>) -> Vec<CheckTarget
 }
 
 impl Episodes {
-    /// The problem as it is now. What it quotes can have changed since its target was examined.
+    /// Returns the problem as it is now. What it quotes can have changed since its target was examined.
     fn describe(&self, key: &EpisodeKey, episode: &Episode, cluster: &ClusterView<'_>) -> Option<ProblemRecord> {
         let target = episode.described_target()?;
         let mut episode = episode.clone();
@@ -63,15 +66,18 @@ impl Episodes {
     ) -> Vec<ProblemRecord> {
         let copy = (!outstanding.is_empty()).then(|| self.after_examining(outstanding, cluster));
         let current = copy.as_ref().unwrap_or(self);
-        let revisions = self.revisions.as_ref().filter(|_| source == DescriptionSource::Revisions);
-        let is_unchanged = |key| current.revisions.as_ref().is_none_or(|own| !own.is_pending(key));
+        let revisions = if source == DescriptionSource::Revisions { self.revisions.as_ref() } else { None };
+        let is_unchanged = |key| current.revisions.as_ref().is_none_or(|pending| !pending.is_pending(key));
         let mut open = BTreeMap::new();
         for target in current.open.values().filter_map(Episode::described_target).collect::<BTreeSet<_>>() {
             let mut episodes = Vec::new();
             let mut problems = Vec::new();
             let mut needs_advice = revisions.is_some_and(|revisions| revisions.advice.has_expired(target, cluster.now));
             for (key, episode) in current.describing(target) {
-                let revised = revisions.filter(|_| is_unchanged(key)).and_then(|revisions| revisions.current(key));
+                let revised = match revisions {
+                    Some(revisions) if is_unchanged(key) => revisions.current(key),
+                    _ => None,
+                };
                 needs_advice |= revised.is_none();
                 if let Some(problem) = revised.or_else(|| current.describe(key, episode, cluster)) {
                     episodes.push((key, episode));
@@ -124,8 +130,42 @@ impl Episodes {
     pub fn revise(&mut self, cluster: &ClusterView<'_>, targets: &[CheckTarget]) {
         let Some(mut revisions) = self.revisions.take() else { return };
         revisions.review_repairs(cluster);
+        let quoting = self.quoting_changed_objects(&mut revisions, targets, cluster);
+        let with_outdated_advice =
+            revisions.advice.outdated(targets, std::mem::take(&mut revisions.has_room_changed), cluster.now);
+        let mut to_revise = BTreeSet::new();
+        for key in std::mem::take(&mut revisions.examined).union(&quoting) {
+            let Some(episode) = self.open.get(key) else { continue };
+            if quoting.contains(key) {
+                revisions.outdated.insert(key.clone());
+            } else if revisions.outdated.contains(key)
+                && episode.example.as_ref().is_some_and(|example| targets.contains(example))
+            {
+                revisions.outdated.remove(key);
+            }
+            if let Some(target) = episode.described_target() {
+                to_revise.insert(target);
+            }
+        }
+        self.recount(&mut to_revise, &mut revisions, cluster.now.index);
+        for target in with_outdated_advice.iter().filter(|target| !to_revise.contains(target)) {
+            self.revise_target(target, DescriptionSource::Revisions, &mut revisions, cluster);
+        }
+        for target in to_revise {
+            self.revise_target(target, DescriptionSource::Checks, &mut revisions, cluster);
+        }
+        self.revisions = Some(revisions);
+    }
+
+    /// Returns the episodes whose facts quote something that the entry has changed, apart from their own targets.
+    fn quoting_changed_objects(
+        &self,
+        revisions: &mut Revisions,
+        targets: &[CheckTarget],
+        cluster: &ClusterView<'_>,
+    ) -> BTreeSet<EpisodeKey> {
         let mut quoting = revisions.take_dependents(targets);
-        self.note_comparisons(&mut revisions);
+        self.note_comparisons(revisions);
         let moved = std::mem::take(&mut revisions.moved_allocs);
         quoting.extend(self.with_changed_comparison(&revisions.quoting_nodes, targets, moved, cluster));
         if cluster.health.traits_changed == cluster.now.index {
@@ -135,28 +175,7 @@ impl Episodes {
                 .filter(|(_, episode)| matches!(episode.example, Some(CheckTarget::Node(_))) || episode.counts_nodes());
             quoting.extend(counting.map(|(key, _)| key.clone()));
         }
-        let unadvised =
-            revisions.advice.outdated(targets, std::mem::take(&mut revisions.has_room_changed), cluster.now);
-        let mut to_revise = BTreeSet::new();
-        for key in std::mem::take(&mut revisions.examined).union(&quoting) {
-            let Some(episode) = self.open.get(key) else { continue };
-            if quoting.contains(key) {
-                revisions.outdated.insert(key.clone());
-            } else if revisions.outdated.contains(key)
-                && episode.example.as_ref().is_some_and(|own| targets.contains(own))
-            {
-                revisions.outdated.remove(key);
-            }
-            to_revise.extend(episode.described_target());
-        }
-        self.recount(&mut to_revise, &mut revisions, cluster.now.index);
-        for target in unadvised.iter().filter(|target| !to_revise.contains(target)) {
-            self.revise_target(target, DescriptionSource::Revisions, &mut revisions, cluster);
-        }
-        for target in to_revise {
-            self.revise_target(target, DescriptionSource::Checks, &mut revisions, cluster);
-        }
-        self.revisions = Some(revisions);
+        quoting
     }
 
     /// Notes the new counts of the episodes that have only gained or lost other targets than their examples. If that is
@@ -173,6 +192,7 @@ impl Episodes {
         }
     }
 
+    /// Notes a revision of each episode that describes the target, with new advice.
     fn revise_target(
         &self,
         target: &CheckTarget,

@@ -22,11 +22,12 @@ pub struct Description {
     pub subject: String,
     pub finding: CheckFinding,
     pub severity: ProblemSeverity,
-    /// Something has gone wrong, rather than being under way.
+    /// True if something has gone wrong, rather than being under way.
     pub is_fault: bool,
-    /// A group of the job has nothing that runs steadily.
+    /// True if a group of the job has nothing that runs steadily.
     pub is_down: bool,
     pub never_worked: bool,
+    /// The acts that can have caused the symptom, and the one that was chosen.
     pub explanation: Arc<CauseExplanation>,
 }
 
@@ -35,6 +36,7 @@ impl Description {
         self.finding.symptom.check()
     }
 
+    /// Returns true if both descriptions have an error or an obstacle, and these differ.
     pub fn has_other_reason(&self, earlier: &Description) -> bool {
         self.finding.reason.is_some()
             && earlier.finding.reason.is_some()
@@ -50,14 +52,11 @@ impl Description {
 
     /// Adds the allocations and nodes that had the same failure at another moment of the stage.
     pub fn include(&mut self, other: &Description) {
-        let [error, other_error] =
-            [&*self, other].map(|one| one.finding.clues.error.as_ref().map(|error| &error.pattern));
-        if self.subject != other.subject || error != other_error {
+        if self.subject != other.subject || self.error_pattern() != other.error_pattern() {
             return;
         }
-        let Some((scope, other_scope)) = self.finding.symptom.scope_mut().zip(other.finding.symptom.scope()) else {
-            return;
-        };
+        let Some(scope) = self.finding.symptom.scope_mut() else { return };
+        let Some(other_scope) = other.finding.symptom.scope() else { return };
         scope.include(other_scope);
         if scope.nodes.len() > 1
             && let Some(place) = &mut self.finding.clues.place
@@ -66,11 +65,15 @@ impl Description {
         }
     }
 
+    fn error_pattern(&self) -> Option<&str> {
+        Some(&self.finding.clues.error.as_ref()?.pattern)
+    }
+
     pub fn is_error(&self) -> bool {
         self.severity == ProblemSeverity::Error
     }
 
-    /// Returns the problem that the symptom would be on its own, without facts, text or an ID.
+    /// Returns the problem that the symptom would be on its own, without facts or an ID.
     pub fn to_problem(&self) -> ProblemRecord {
         let links =
             ProblemLinks { clues: self.finding.clues.clone(), is_fault: self.is_fault, ..ProblemLinks::default() };

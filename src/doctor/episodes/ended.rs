@@ -1,4 +1,5 @@
-//! Keeps the outages that have ended, for as long as another failure can continue them or a late report can correct them.
+//! Keeps the outages that have ended, for as long as another failure can continue them or a late report can correct
+//! them.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +14,7 @@ use crate::doctor::problems::ending::{EndingKind, ProblemEnding};
 use crate::fsm::id::Id;
 use crate::types::Index;
 
-/// A late report corrects at most this many outages of a job before its last.
+/// A client that returns can correct at most this many outages of a job, apart from the last one.
 const MOST_CORRECTABLE: usize = 16;
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -24,6 +25,7 @@ pub(super) struct EndedEpisode {
 }
 
 impl EndedEpisode {
+    /// Returns true if the outage was open at this moment.
     pub fn covers(&self, at: Mark) -> bool {
         (self.episode.since.index..self.until.index).contains(&at.index)
     }
@@ -48,12 +50,12 @@ impl Episodes {
             outage.since.index < ended.until.index
                 && (!outage.is_over(cluster.now) || cluster.health.is_outage_returning(&key.object))
         });
-        if goes_on || found.iter().any(|one| ended.covers(one.finding.since)) {
+        if goes_on || found.iter().any(|description| ended.covers(description.finding.since)) {
             self.withdraw_ending(&ended.episode);
             self.open.insert(key.clone(), ended.episode);
             return;
         }
-        if found.iter().any(|one| ended.is_recovery_refuted_by(one, cluster.health)) {
+        if found.iter().any(|description| ended.is_recovery_refuted_by(description, cluster.health)) {
             ended.ending = None;
             self.restate_ended(&ended, cluster.now.index);
         }
@@ -70,13 +72,11 @@ impl Episodes {
         let now = cluster.now.index;
         let Some(from) = cluster.health.job(job).timeline.corrected_by(now) else { return };
         let all = self.correctable.get_mut(job).into_iter().flatten().chain(self.recent.get_mut(job));
-        let corrected: Vec<_> = all
-            .filter(|ended| from.index < ended.until.index)
-            .map(|ended| {
-                ended.episode.correct(job, ended.until.index, cluster);
-                ended.clone()
-            })
-            .collect();
+        let mut corrected = Vec::new();
+        for ended in all.filter(|ended| from.index < ended.until.index) {
+            ended.episode.correct(job, ended.until.index, cluster);
+            corrected.push(ended.clone());
+        }
         for ended in &corrected {
             self.restate_ended(ended, now);
         }

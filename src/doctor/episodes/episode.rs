@@ -1,4 +1,8 @@
-//! One open problem: its start, its stages, and how bad it has been.
+//! An *episode* is the doctor's memory of one open problem: its start, its stages, and how bad it has been.
+//!
+//! A *stage* is one symptom. Only the outage of a job can have several. The stage that says most *leads* the problem,
+//! and gives it its check and its cause. A *target* is an object on which the checks run, such as one run of a periodic
+//! job.
 
 mod outage;
 mod reconsider;
@@ -30,20 +34,25 @@ use recorded::ProblemAlias;
 pub(crate) struct Episode {
     pub id: String,
     pub since: Mark,
+    /// The further problems that an older release recorded for this outage.
     aliases: Vec<ProblemAlias>,
     /// The check under which an older release recorded the problem, if one did.
     older_check: Option<CheckId>,
     /// Only an outage has more than one stage.
     stages: Vec<Stage>,
+    /// The different errors of an outage, the oldest first.
     #[serde(default)]
     errors: Vec<DatedError>,
     /// How much of the job runs now.
     #[serde(rename = "supply")]
     working_count: Option<WorkingCount>,
+    /// How much of the job has run at the worst moment.
     fewest_running: Option<WorkingCount>,
     /// `None` unless this is the problem of a job's outage.
     outage: Option<OutageReading>,
+    /// True if a group of the job has had nothing that runs steadily.
     was_down: bool,
+    /// True if the problem has been an error.
     pub has_paged: bool,
     /// The children of a job share an episode, and so do the instances of a service. There can be thousands, so copies
     /// of an episode share the set.
@@ -52,6 +61,7 @@ pub(crate) struct Episode {
     pub most_targets: usize,
     /// The target that the stages describe; `None` if that target has recovered.
     pub example: Option<CheckTarget>,
+    /// The words for the target that was described first.
     first_subject: String,
     /// The garbage collection that removed the symptom.
     pub collected: Option<Index>,
@@ -66,12 +76,14 @@ struct Stage {
     until: Option<Mark>,
     /// The newest operation that has been considered as the cause.
     known_operation: Index,
-    /// An operation has been found since the cause was looked for.
+    /// True if an operation, such as a wave of drains, has been recognised since the cause was looked for.
     is_cause_outdated: bool,
-    /// More than one deployment has had the symptom.
+    /// True if more than one deployment has had the symptom.
     #[serde(default)]
     has_several_deployments: bool,
+    /// The symptom as the check last found it.
     latest: Description,
+    /// The symptom at its worst moment.
     worst: Description,
 }
 
@@ -91,8 +103,10 @@ impl Stage {
     }
 
     fn update_worst(&mut self, description: &Description) {
-        let has_facts = |one: &Description| !one.finding.symptom.is_older();
-        let badness = |one: &Description| (one.is_fault || one.is_error(), one.finding.magnitude, has_facts(one));
+        let has_facts = |description: &Description| !description.finding.symptom.is_older();
+        let badness = |description: &Description| {
+            (description.is_fault || description.is_error(), description.finding.magnitude, has_facts(description))
+        };
         // A setting explains only a moment of the symptom, such as the wait for a replacement.
         let setting = description.finding.details.setting.clone().or(self.worst.finding.details.setting.take());
         if badness(description) > badness(&self.worst) {
@@ -107,7 +121,7 @@ impl Stage {
         self.worst.finding.details.setting = setting;
     }
 
-    /// Whether a deployment failed, or a wait began, after the tasks had begun the run that ended the outage.
+    /// Returns true if a deployment failed, or a wait began, after the tasks had begun the run that ended the outage.
     fn is_after(&self, recovered: Option<Mark>) -> bool {
         matches!(self.check().info().role, CheckRole::Deployment | CheckRole::LastResort)
             && recovered.is_some_and(|at| at.index < self.since.index)
@@ -120,7 +134,7 @@ impl Stage {
     }
 }
 
-/// An outage begins with the first lost task. If nothing was lost, it begins with a first attempt that fails at once.
+/// Returns the start of an outage's problem. That is the first lost task, or else a first attempt that fails at once.
 fn start_of(outage: &Outage, symptom: Mark) -> Mark {
     if !outage.began_with_loss && symptom.is_within(FIRST_ATTEMPT, outage.since) {
         symptom
@@ -129,7 +143,8 @@ fn start_of(outage: &Outage, symptom: Mark) -> Mark {
     }
 }
 
-/// A snapshot can lack the time of a symptom, such as a failed deployment. A bound that has a time then supplies it.
+/// Returns the earlier of two starts. A snapshot can lack the time of a symptom, such as a failed deployment. A bound
+/// that has a time then supplies it.
 fn earlier_start(start: Mark, other: Mark) -> Mark {
     if start.time.is_none() && other.time.is_some() && other.or_earlier {
         return Mark { index: start.index.min(other.index), ..other };
@@ -138,16 +153,20 @@ fn earlier_start(start: Mark, other: Mark) -> Mark {
 }
 
 impl Episode {
-    /// `outage` is the job's outage in the record, if the descriptions are its symptoms.
+    /// Opens an episode with these symptoms. `outage` is the job's outage in the record of health, if they are its
+    /// symptoms.
     pub fn new(
         target: &CheckTarget,
         found: Vec<Description>,
         is_outage: bool,
         outage: Option<&Outage>,
     ) -> Option<Self> {
-        let first = found.iter().min_by_key(|one| (one.finding.since.index, one.check()))?;
+        let first = found.iter().min_by_key(|description| (description.finding.since.index, description.check()))?;
         // A snapshot shows only the last entry that changed an allocation, so its failures are compared by their times.
-        let bounds = found.iter().map(|one| one.finding.since).filter(|since| since.or_earlier && since.time.is_some());
+        let bounds = found
+            .iter()
+            .map(|description| description.finding.since)
+            .filter(|since| since.or_earlier && since.time.is_some());
         let start = Mark { index: first.finding.since.index, ..bounds.fold(first.finding.since, earlier_start) };
         let since = outage.map_or(start, |outage| start_of(outage, start));
         let mut episode = Episode { since, ..Episode::unseen(target.clone(), &first.subject, is_outage) };
@@ -175,13 +194,13 @@ impl Episode {
         self.stages.iter().filter(|stage| stage.until.is_none())
     }
 
-    /// Whether the problem says how many nodes have a trait.
+    /// Returns true if the problem says how many nodes have a trait.
     pub fn counts_nodes(&self) -> bool {
         let mut places = self.current().filter_map(|stage| stage.latest.finding.clues.place.as_ref());
         places.any(|place| !place.traits.is_empty())
     }
 
-    /// The checks that find their symptoms now.
+    /// Returns the checks that find their symptoms now.
     pub fn checks(&self) -> impl Iterator<Item = CheckId> {
         self.current().map(Stage::check)
     }
@@ -196,11 +215,11 @@ impl Episode {
 
     /// Takes all the symptoms that the problem has `now`. The other stages end.
     pub fn update(&mut self, found: Vec<Description>, now: Mark) {
-        if found.iter().any(|one| !one.check().info().is_placeholder) {
+        if found.iter().any(|description| !description.check().info().is_placeholder) {
             self.stages.retain(|stage| !stage.check().info().is_placeholder);
         }
         for stage in &mut self.stages {
-            if found.iter().all(|one| one.check() != stage.check()) {
+            if found.iter().all(|description| description.check() != stage.check()) {
                 stage.until.get_or_insert(now);
             }
         }
@@ -236,11 +255,12 @@ impl Episode {
     /// Remembers the error of a failing task with its start.
     fn note_error(&mut self, description: &Description, now: Mark) {
         let symptom = &description.finding.symptom;
-        let (Some(failure), Some(_), Some(error)) =
-            (symptom.failure(), symptom.scope(), &description.finding.clues.error)
-        else {
+        let Some(failure) = symptom.failure() else { return };
+        let Some(error) = &description.finding.clues.error else { return };
+        // A symptom without a scope, such as a failed deployment, only quotes an earlier failure.
+        if symptom.scope().is_none() {
             return;
-        };
+        }
         // A run of failures keeps its start when its error changes.
         let is_new_run = self.errors.iter().all(|known| known.since.index != description.finding.since.index);
         let since = if is_new_run { description.finding.since } else { now };
@@ -293,6 +313,8 @@ impl Episode {
         ProblemHistory { has_paged: self.has_paged, has_ended, can_relapse }
     }
 
+    /// Returns the problem with the words of its current symptoms. Between two symptoms, it has those of the stage that
+    /// says most.
     pub fn open_problem(&self) -> Option<ProblemRecord> {
         let mut described: Vec<_> = self.stages.iter().enumerate().filter(|(_, stage)| stage.until.is_none()).collect();
         described.sort_by_key(|(_, stage)| (!stage.latest.is_fault, stage.check()));
@@ -316,17 +338,21 @@ impl Episode {
             }
         }
         problem.severity = severity::of_problem(problem.severity, self.history(lead.check(), false));
-        let are_runs = !problem.evidence.jobs.is_empty();
-        let start = lead.latest.finding.since.index;
-        let own_start =
-            Some(start).filter(|_| are_runs && lead.latest.subject != self.first_subject && start > self.since.index);
-        let others = OtherTargets { count: self.targets.len().saturating_sub(1), are_runs, own_start };
+        let others = self.other_targets(&lead.latest, !problem.evidence.jobs.is_empty());
         if let Some(facts) = problem.links.facts.as_mut().map(Arc::make_mut) {
-            facts.others = Some(others).filter(|others| others.count > 0 || own_start.is_some());
+            facts.others = others;
             facts.is_collected = self.collected.is_some();
             facts.job_collected = self.job_collected;
         }
         Some(problem)
+    }
+
+    /// Counts the targets that share the problem with the described one, or that had it before that one.
+    fn other_targets(&self, described: &Description, are_runs: bool) -> Option<OtherTargets> {
+        let start = described.finding.since.index;
+        let is_later_run = are_runs && described.subject != self.first_subject && start > self.since.index;
+        let count = self.targets.len().saturating_sub(1);
+        (count > 0 || is_later_run).then(|| OtherTargets { count, are_runs, own_start: is_later_run.then_some(start) })
     }
 
     /// Returns the counts that bring a description of the example up to date after other targets were examined. It
@@ -342,7 +368,7 @@ impl Episode {
             .then(|| RunningCounts { others: Some(others), ..RunningCounts::of(description) })
     }
 
-    /// The problem with the words of its worst moments. The doctor learned `now` that it has ended.
+    /// Returns the problem with the words of its worst moments. The doctor learned `now` that it has ended.
     pub fn ended_problem(&self, now: Mark) -> Option<ProblemRecord> {
         let recovered = self.outage.as_ref().and_then(|outage| outage.recovered);
         let mut ended = self.clone();
@@ -354,7 +380,7 @@ impl Episode {
         let until = recovered.or(lead.latest.finding.last_seen).unwrap_or(now);
         let described = described.into_iter().map(|(position, _)| position).collect();
         for stage in &mut ended.stages {
-            stage.until = Some(stage.until.filter(|own| own.index < until.index).unwrap_or(until));
+            stage.until = Some(stage.until.filter(|end| end.index < until.index).unwrap_or(until));
         }
         let fewest = self.fewest_running.clone().filter(|working_count| match &self.outage {
             // A job that has only just started did not have its final count during the problem.
@@ -368,7 +394,7 @@ impl Episode {
         problem.outage = self.was_down && !self.outage.as_ref().is_some_and(OutageReading::rules_out_downtime);
         problem.severity = severity::of_problem(problem.severity, self.history(lead.check(), true));
         problem.links.is_in_past_tense = !lead.worst.finding.symptom.is_older();
-        problem.links.closed = Some(now.index).filter(|closed| *closed != until.index);
+        problem.links.closed = (now.index != until.index).then_some(now.index);
         if let Some(lowest) = &mut problem.links.lowest {
             lowest.end(until);
         }
@@ -382,7 +408,8 @@ impl Episode {
         Some(problem)
     }
 
-    /// `described` has the positions of the stages that the sentence describes, and `lead` describes the first of them.
+    /// Returns the problem with all its stages. `described` has the positions of the stages that its sentence
+    /// describes, and `lead` describes the first of them.
     fn problem(&self, lead: &Description, described: Vec<usize>, working_count: Option<WorkingCount>) -> ProblemRecord {
         let mut problem = ProblemRecord { id: self.id.clone(), since: self.since, ..lead.to_problem() };
         // A failed deployment or an exhausted policy must stay in the incident of the failures that led to it.

@@ -1,7 +1,11 @@
 //! Opens a problem when a check finds its symptom, and closes it when the symptom is gone.
 //!
-//! All symptoms of a job's own allocations belong to one problem, and so does a deployment that fails meanwhile. The
-//! problem stays open for as long as the record of health has an outage of that job, whichever symptoms come and go.
+//! An *episode* is the doctor's memory of one open problem, and a *target* is an object on which the checks run. The
+//! runs of a parent are targets of their own, but they share one episode for each check.
+//!
+//! All symptoms of a job's own allocations belong to one problem, its *outage*, and so does a deployment that fails
+//! meanwhile. That problem stays open for as long as the record of health has an outage of the job, whichever symptoms
+//! come and go. A problem is *held* if it stays open although garbage collection has removed its symptom.
 
 mod adoption;
 mod advice_watch;
@@ -70,15 +74,17 @@ pub(super) struct Episodes {
     /// The targets that have become the described ones of a shared problem, and that have yet to be judged.
     #[serde(skip)]
     pub unjudged: Vec<CheckTarget>,
+    /// The problems that have ended, in the order in which they were closed.
     #[serde(skip)]
     resolved: Vec<ProblemRecord>,
     /// The targets about which partial evidence has left something unknown.
     #[serde(skip)]
     pub gaps: BTreeMap<CheckTarget, CheckGap>,
-    /// Only for a ledger.
+    /// `None` unless a ledger wants every change in the facts of a problem.
     pub revisions: Option<Revisions>,
 }
 
+/// An object has at most one open episode with a given topic.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct EpisodeKey {
     topic: ProblemTopic,
@@ -86,12 +92,12 @@ pub(super) struct EpisodeKey {
 }
 
 impl EpisodeKey {
-    /// Whether the problem says how much of its job runs.
+    /// Returns true if the problem says how much of its job runs.
     fn has_counts(&self) -> bool {
         !self.has_role(CheckRole::Other)
     }
 
-    /// Whether this is a problem of its own, of a check with that role.
+    /// Returns true if the problem is not an outage, and its check has this role.
     fn has_role(&self, role: CheckRole) -> bool {
         matches!(self.topic, ProblemTopic::Check(check) if check.info().role == role)
     }
@@ -101,13 +107,13 @@ impl EpisodeKey {
     }
 }
 
-/// The last outage of the target, if the target is a service or a system job.
+/// Returns the last outage of the target, if the target is a service or a system job.
 fn outage_of<'e>(target: &CheckTarget, cluster: &ClusterView<'e>) -> Option<&'e Outage> {
     let CheckTarget::Job(key) = target else { return None };
     cluster.health.job(key).timeline.outage()
 }
 
-/// Whether the job has everything working, but has yet to show that its tasks run steadily.
+/// Returns true if the job has everything working, but has yet to show that its tasks run steadily.
 fn is_recovering(target: &CheckTarget, cluster: &ClusterView<'_>) -> bool {
     let outage = outage_of(target, cluster).filter(|outage| !outage.is_over(cluster.now));
     outage
@@ -115,11 +121,27 @@ fn is_recovering(target: &CheckTarget, cluster: &ClusterView<'_>) -> bool {
         .is_some_and(|recovery| !cluster.has_passed(recovery.probation, recovery.at))
 }
 
+/// Returns true if a job has had neither a placement nor a new version since the entry that `collected` the symptom of
+/// its problem, and nothing shows that it works.
+fn is_unrepaired_since(collected: Index, job: &RowKey, problem: &EpisodeKey, cluster: &ClusterView<'_>) -> bool {
+    let Some(row) = cluster.state.job(job).filter(|row| !row.stop && row.parent_id.is_empty()) else { return false };
+    let job = CheckedJob::new(cluster, row);
+    let has_succeeded = job.tracked.ended.as_ref().is_some_and(|end| end.outcome == RunOutcome::Succeeded);
+    let is_down = !job.is_service() && !has_succeeded && job.rows().all(|alloc| alloc.is_terminal());
+    let is_unchanged = job.tracked.allocs.last_placed < collected && row.job_modify_index < collected;
+    is_unchanged
+        && (job.short_since().is_some()
+            || is_down
+            || problem.has_role(CheckRole::Deployment)
+            || job.traces().failure().is_some())
+}
+
 impl Episodes {
     pub fn targets(&self) -> BTreeSet<CheckTarget> {
         self.of_target.keys().cloned().collect()
     }
 
+    /// Returns what the checks need to know of the problems that a target already has. `keys` are its episodes.
     fn open_problems(&self, target: &CheckTarget, keys: &[EpisodeKey], cluster: &ClusterView<'_>) -> OpenProblems {
         let outage = keys.iter().find(|key| key.topic == ProblemTopic::Outage);
 
@@ -160,7 +182,8 @@ impl Episodes {
         self.correct_ended(target, cluster);
     }
 
-    /// Time passes only with entries, so the entry that ends an outage or a run can be the first to show how long it was.
+    /// Runs the checks on an outage or a periodic run that the current entry has ended. Time passes only with entries,
+    /// so this entry can be the first to show that it lasted too long.
     fn look_back(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
         let CheckTarget::Job(job) = target else { return };
         if cluster.change_source == ChangeSource::Entry
@@ -184,10 +207,11 @@ impl Episodes {
         }
     }
 
+    /// Runs the checks on a target, and opens, updates or closes its episodes.
     fn note_symptoms(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>, is_looking_back: bool) {
-        let before = self.of_target.remove(target).unwrap_or_default();
+        let keys_before = self.of_target.remove(target).unwrap_or_default();
         let mut found: BTreeMap<EpisodeKey, Vec<Description>> = BTreeMap::new();
-        let open = OpenProblems { is_looking_back, ..self.open_problems(target, &before, cluster) };
+        let open = OpenProblems { is_looking_back, ..self.open_problems(target, &keys_before, cluster) };
         let gap = run_checks(target, cluster, open, &mut |result| {
             let key = EpisodeKey { topic: result.topic(), object: result.object() };
             let description = self.describe_if_needed(&key, target, result);
@@ -197,51 +221,63 @@ impl Episodes {
             self.gaps.insert(target.clone(), gap);
         }
         let is_found = |check| found.values().flatten().any(|description| description.check() == check);
-        for key in &before {
+        for key in &keys_before {
             if let Some(episode) = self.open.get_mut(key) {
                 episode.note_ended_symptoms(target, is_found, cluster);
             }
         }
-        let mut now: Vec<_> = found.keys().cloned().collect();
-        for key in before.iter().filter(|key| !found.contains_key(key)) {
-            let is_held = self.is_held(key, target, cluster);
-            let Some(episode) = self.open.get_mut(key) else { continue };
-            if is_held {
-                episode.collected.get_or_insert(cluster.now.index);
-                if matches!(target, CheckTarget::Job(job) if cluster.state.job(job).is_none()) {
-                    episode.job_collected.get_or_insert(cluster.now);
-                }
-                self.collected_nodes.extend(matches!(target, CheckTarget::Node(_)).then(|| target.clone()));
-                now.push(key.clone());
-                continue;
+        let mut keys_now: Vec<_> = found.keys().cloned().collect();
+        for key in keys_before.iter().filter(|key| !found.contains_key(key)) {
+            let stays_open = self.close_or_hold(key, target, cluster);
+            if stays_open {
+                keys_now.push(key.clone());
             }
-            if key.topic == ProblemTopic::Outage {
-                episode.update(Vec::new(), cluster.by_now());
-                if is_recovering(target, cluster) {
-                    now.push(key.clone());
-                    continue;
-                }
-                episode.count(&key.object, cluster);
-            }
-            self.close(key, target, cluster.by_now(), cluster);
         }
         for (key, descriptions) in found {
             self.note(key, target, descriptions, cluster);
         }
         self.hold_collected_run(target, cluster);
         if let Some(revisions) = &mut self.revisions {
-            for key in before.iter().filter(|key| !now.contains(key)).chain(&now) {
+            for key in keys_before.iter().filter(|key| !keys_now.contains(key)).chain(&keys_now) {
                 match self.open.get(key).and_then(|episode| episode.example.as_ref()) {
                     Some(example) if example != target => revisions.to_recount.insert(key.clone()),
                     _ => revisions.examined.insert(key.clone()),
                 };
             }
         }
-        if !now.is_empty() {
-            now.shrink_to_fit();
-            self.of_target.insert(target.clone(), now);
+        if !keys_now.is_empty() {
+            keys_now.shrink_to_fit();
+            self.of_target.insert(target.clone(), keys_now);
             self.count(target, cluster);
         }
+    }
+
+    /// Decides what becomes of an episode whose symptoms the target no longer has. Returns true if the target keeps it.
+    fn close_or_hold(&mut self, key: &EpisodeKey, target: &CheckTarget, cluster: &ClusterView<'_>) -> bool {
+        let is_held = self.is_held(key, target, cluster);
+        let Some(episode) = self.open.get_mut(key) else { return false };
+        if is_held {
+            episode.collected.get_or_insert(cluster.now.index);
+            match target {
+                CheckTarget::Job(job) if cluster.state.job(job).is_none() => {
+                    episode.job_collected.get_or_insert(cluster.now);
+                }
+                CheckTarget::Node(_) => {
+                    self.collected_nodes.insert(target.clone());
+                }
+                _ => {}
+            }
+            return true;
+        }
+        if key.topic == ProblemTopic::Outage {
+            episode.update(Vec::new(), cluster.by_now());
+            if is_recovering(target, cluster) {
+                return true;
+            }
+            episode.count(&key.object, cluster);
+        }
+        self.close(key, target, cluster.by_now(), cluster);
+        false
     }
 
     /// A failure that was collected before a snapshot is found only once. It then lasts like any other collected one.
@@ -255,7 +291,7 @@ impl Episodes {
         }
     }
 
-    /// Of the targets that share a problem, only one is described.
+    /// Describes a symptom with its cause, unless the target shares its problem with another one that is described.
     fn describe_if_needed(
         &self,
         key: &EpisodeKey,
@@ -290,15 +326,16 @@ impl Episodes {
         let mut outdated = Vec::new();
         for operation in finder.grown_at(now) {
             let operation = Arc::new(operation.clone());
-            let is_member = |act: Index| finder.of(act).is_some_and(|own| own.id() == operation.id());
+            let is_member = |act: Index| finder.of(act).is_some_and(|of_act| of_act.id() == operation.id());
             for (key, episode) in &mut self.open {
-                if episode.set_operation(&operation, is_member)
-                    && let Some(revisions) = &mut self.revisions
-                {
+                let has_changed = episode.set_operation(&operation, is_member);
+                if has_changed && let Some(revisions) = &mut self.revisions {
                     revisions.examined.insert(key.clone());
                 }
-                if episode.reconsider(&operation) {
-                    outdated.extend(episode.example.clone());
+                if episode.reconsider(&operation)
+                    && let Some(example) = &episode.example
+                {
+                    outdated.push(example.clone());
                 }
             }
         }
@@ -343,7 +380,8 @@ impl Episodes {
         }
     }
 
-    /// `found` is empty if the target has the symptom, but another target describes it.
+    /// Opens or updates the episode with this key. `found` is empty if the target has the symptom, but another target
+    /// describes it.
     fn note(&mut self, key: EpisodeKey, target: &CheckTarget, found: Vec<Description>, cluster: &ClusterView<'_>) {
         let is_outage = key.topic == ProblemTopic::Outage;
         if is_outage && !self.open.contains_key(&key) && cluster.change_source != ChangeSource::Restore {
@@ -366,54 +404,38 @@ impl Episodes {
         }
     }
 
-    /// A problem that comes back with the same start had not ended after all.
+    /// Takes back the end of a problem that has come back with the same start, and so had not ended after all.
     fn withdraw_ending(&mut self, episode: &Episode) {
-        let later = self.resolved.partition_point(|old| old.closed() < Some(episode.since.index));
+        let later = self.resolved.partition_point(|old| old.closed().is_none_or(|closed| closed < episode.since.index));
         let recent = self.resolved.split_off(later);
         self.resolved.extend(recent.into_iter().filter(|old| !episode.has_id(&old.id)));
     }
 
-    /// Whether a problem stays open although its symptom is gone, because only garbage collection removed it.
-    /// `ProblemRecord::outlasts_collection` has the same rule for a stored problem.
+    /// Returns true if a problem stays open although its symptom is gone, because only garbage collection removed it.
+    /// [`ProblemRecord::outlasts_collection`] has the same rule for a stored problem.
     fn is_held(&self, key: &EpisodeKey, target: &CheckTarget, cluster: &ClusterView<'_>) -> bool {
-        let has_reason = |episode: &&Episode| episode.checks().any(|check| check.info().role != CheckRole::LastResort);
-        let Some(episode) = self
-            .open
-            .get(key)
-            .filter(|episode| episode.is_serious() || matches!(target, CheckTarget::Node(_)))
-            .filter(has_reason)
-        else {
+        let Some(episode) = self.open.get(key) else { return false };
+        let is_worth_holding = episode.is_serious() || matches!(target, CheckTarget::Node(_));
+        if !is_worth_holding || episode.checks().all(|check| check.info().role == CheckRole::LastResort) {
             return false;
-        };
+        }
         let collection = (cluster.change_source == ChangeSource::Collection).then_some(cluster.now);
         if matches!(target, CheckTarget::Job(job) if *job == key.object && cluster.state.job(job).is_none()) {
             // Nobody can stop or purge a job that is gone, so only a new registration or time ends its problem.
-            let collected = episode.job_collected.or(collection).filter(|at| key.has_counts() && at.time.is_some());
-            return collected.is_some_and(|at| !cluster.has_passed(COLLECTED_JOB_MEMORY, at));
+            let Some(collected) = episode.job_collected.or(collection) else { return false };
+            return key.has_counts()
+                && collected.time.is_some()
+                && !cluster.has_passed(COLLECTED_JOB_MEMORY, collected);
         }
-        let collected = episode.collected.or(collection.map(|at| at.index));
-        let Some(collected) = collected.filter(|_| cluster.change_source != ChangeSource::Restore) else {
+        let Some(collected) = episode.collected.or(collection.map(|at| at.index)) else { return false };
+        if cluster.change_source == ChangeSource::Restore {
             return false;
-        };
+        }
         match target {
             CheckTarget::Node(id) => {
                 cluster.state.node(id).is_none() && (episode.is_serious() || key.outlasts_collection(cluster))
             }
-            CheckTarget::Job(job) if key.has_counts() => {
-                let row = cluster.state.job(job).filter(|job| !job.stop && job.parent_id.is_empty());
-                row.is_some_and(|row| {
-                    let job = CheckedJob::new(cluster, row);
-                    let has_succeeded =
-                        job.tracked.ended.as_ref().is_some_and(|end| end.outcome == RunOutcome::Succeeded);
-                    let is_down = !job.is_service() && !has_succeeded && job.rows().all(|alloc| alloc.is_terminal());
-                    job.tracked.allocs.last_placed < collected
-                        && row.job_modify_index < collected
-                        && (job.short_since().is_some()
-                            || is_down
-                            || key.has_role(CheckRole::Deployment)
-                            || job.traces().failure().is_some())
-                })
-            }
+            CheckTarget::Job(job) if key.has_counts() => is_unrepaired_since(collected, job, key, cluster),
             CheckTarget::Servers => key.outlasts_collection(cluster),
             _ => false,
         }
@@ -433,7 +455,7 @@ impl Episodes {
             .find_map(|check| self.open.get(&EpisodeKey { topic: ProblemTopic::Check(check), object: object.clone() }))
     }
 
-    /// A dead node that was collected stays a problem only while a job suffers from it.
+    /// Closes the problems of the collected nodes whose death is no longer the cause of any job's problem.
     pub fn release_nodes(&mut self, cluster: &ClusterView<'_>) {
         let mut unshared = HashSet::default();
         for episode in self.collected_nodes.iter().flat_map(|node| self.held_episodes(node)) {
@@ -451,7 +473,7 @@ impl Episodes {
         }
         for node in std::mem::take(&mut self.collected_nodes) {
             let held: Vec<_> = self.held_episodes(&node).collect();
-            if held.iter().flat_map(|own| own.causes()).any(|cause| !unshared.contains(&cause.identity())) {
+            if held.iter().flat_map(|episode| episode.causes()).any(|cause| !unshared.contains(&cause.identity())) {
                 self.collected_nodes.insert(node);
             } else if !held.is_empty() {
                 for key in self.of_target.remove(&node).unwrap_or_default() {
@@ -467,13 +489,16 @@ impl Episodes {
         keys.filter_map(|key| self.open.get(key)).filter(|episode| episode.collected.is_some())
     }
 
+    /// Takes a target out of an episode, which ends with its last target.
     fn close(&mut self, key: &EpisodeKey, target: &CheckTarget, now: Mark, cluster: &ClusterView<'_>) {
         let Some(episode) = self.open.get_mut(key) else { return };
         Rc::make_mut(&mut episode.targets).remove(target);
         episode.example.take_if(|example| example == target);
         if !episode.targets.is_empty() {
-            if episode.example.is_none() {
-                self.unjudged.extend(episode.described_target().cloned());
+            if episode.example.is_none()
+                && let Some(next_example) = episode.described_target()
+            {
+                self.unjudged.push(next_example.clone());
             }
             return;
         }

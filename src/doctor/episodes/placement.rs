@@ -1,4 +1,5 @@
-//! Finds the problems of placement that an entry has changed without touching their jobs.
+//! Finds the problems of placement that an entry has changed without touching their jobs. Such a problem quotes a
+//! comparison of its job with the nodes, which any change of a node or of its allocations can outdate.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -61,22 +62,24 @@ impl Episodes {
     ) -> Vec<EpisodeKey> {
         let touches = |kind| targets.iter().any(|target| target.kind() == kind);
         let differences = &cluster.health.changes.node_differences;
-        let has_news = !differences.is_empty() || touches(ProblemObject::Volume) || touches(ProblemObject::Plugin);
-        let is_about_nodes = has_news || touches(ProblemObject::Node);
+        let has_offer_changed =
+            !differences.is_empty() || touches(ProblemObject::Volume) || touches(ProblemObject::Plugin);
+        let is_about_nodes = has_offer_changed || touches(ProblemObject::Node);
         if quoting.is_empty() || (allocs.is_empty() && !is_about_nodes) {
             return Vec::new();
         }
         allocs.sort_by(|a, b| a.node_id.cmp(&b.node_id));
         let by_node = allocs.chunk_by(|a, b| a.node_id == b.node_id);
-        let changes: Vec<_> =
-            by_node.filter_map(|own| Some(UsageChange::new(cluster.node(&own.first()?.node_id)?, own))).collect();
+        let changes: Vec<_> = by_node
+            .filter_map(|on_node| Some(UsageChange::new(cluster.node(&on_node.first()?.node_id)?, on_node)))
+            .collect();
         let affected = quoting.iter().filter(|key| {
             let Some(job) = self.described_job(key, cluster) else {
                 return is_about_nodes;
             };
             // The description of a run also depends on its siblings, and all runs of a parent share one problem.
             (is_about_nodes && job.is_child())
-                || (has_news && job.is_affected_by_nodes(differences))
+                || (has_offer_changed && job.is_affected_by_nodes(differences))
                 || (!changes.is_empty() && job.is_affected_by(&changes))
         });
         affected.cloned().collect()

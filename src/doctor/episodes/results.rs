@@ -1,4 +1,4 @@
-//! Runs the checks on a target, and describes each symptom that they find.
+//! Runs the checks on a *target*, which is a job, a node or another object, and describes each symptom that they find.
 
 use std::sync::{Arc, LazyLock};
 
@@ -26,7 +26,7 @@ use crate::types::JobKey;
 /// One check's symptom in one target.
 pub(crate) struct CheckResult<'e> {
     pub check: CheckId,
-    /// The symptom says why a job lacks working allocations.
+    /// True if the symptom says why a job lacks working allocations.
     is_about_allocations: bool,
     target: &'e CheckTarget,
     pub cluster: &'e ClusterView<'e>,
@@ -48,12 +48,12 @@ pub(crate) enum CheckGap {
 impl CheckGap {
     /// Returns the gap of a check that has found nothing, although these tables are not whole.
     fn of(tables: TableSet) -> Self {
-        match tables.without(TableName::Nodes).without(TableName::SchedulerConfig).without(TableName::PeriodicLaunches)
-        {
-            _ if tables.is_empty() => CheckGap::None,
-            own if own.is_empty() => CheckGap::OtherObjects,
-            _ => CheckGap::OwnSymptoms,
+        if tables.is_empty() {
+            return CheckGap::None;
         }
+        let about_target =
+            tables.without(TableName::Nodes).without(TableName::SchedulerConfig).without(TableName::PeriodicLaunches);
+        if about_target.is_empty() { CheckGap::OtherObjects } else { CheckGap::OwnSymptoms }
     }
 
     /// Returns the gap that the unread health checks of a job leave.
@@ -66,7 +66,8 @@ impl CheckGap {
     }
 }
 
-/// Hands each symptom to `take`, unless a row that the evidence may lack could refute it.
+/// Hands each symptom to `take`, unless a row that the evidence may lack could refute it. Returns what such rows have
+/// left unknown.
 pub(crate) fn run_checks(
     target: &CheckTarget,
     cluster: &ClusterView<'_>,
@@ -137,7 +138,8 @@ fn gathered(diagnosis: LazyDiagnosis<'_>) -> LazyDiagnosis<'_> {
     Box::new(|| facts)
 }
 
-/// The tracker reads the state without tracing it, so what it has recorded of an object needs whole tables.
+/// Returns false if the evidence lacks rows of the object. The tracker does not notice a missing row, so what it has
+/// recorded needs whole tables.
 fn can_be_judged(object: CheckedObject<'_>, cluster: &ClusterView<'_>) -> bool {
     match object {
         CheckedObject::Job(job) if job.lacks_only_nodes() => !job.failing_tasks().is_empty() || job.is_short(),
@@ -154,6 +156,13 @@ fn can_be_judged(object: CheckedObject<'_>, cluster: &ClusterView<'_>) -> bool {
     }
 }
 
+struct TargetNames {
+    /// The words for the target in a sentence, such as `node birch`.
+    subject: String,
+    /// The argument with which `raftscope history` shows the target.
+    in_history: String,
+}
+
 impl<'e> CheckResult<'e> {
     pub fn topic(&self) -> ProblemTopic {
         // The runs of a parent are listed together, and each can have another symptom, so their symptoms stay apart.
@@ -164,7 +173,7 @@ impl<'e> CheckResult<'e> {
         }
     }
 
-    /// The namespace and the name under which the problem is listed.
+    /// Returns the namespace and the name under which the problem is listed.
     pub fn object(&self) -> RowKey {
         let tracker = self.cluster.tracker;
         match self.target {
@@ -172,14 +181,10 @@ impl<'e> CheckResult<'e> {
             CheckTarget::Servers => global("servers"),
             CheckTarget::Node(id) if self.check.info().is_listed_by_id => global(&short(id)),
             CheckTarget::Node(id) => global(self.cluster.health.nodes.get(id).map_or("", |node| &node.name)),
-            CheckTarget::Token(accessor) => global(
-                tracker
-                    .tokens
-                    .get(accessor)
-                    .map(|token| &*token.name)
-                    .filter(|name| !name.is_empty())
-                    .unwrap_or(accessor),
-            ),
+            CheckTarget::Token(accessor) => match tracker.tokens.get(accessor) {
+                Some(token) if !token.name.is_empty() => global(&token.name),
+                _ => global(accessor),
+            },
             CheckTarget::Job(key) => self.job.and_then(|job| job.row.parent()).unwrap_or_else(|| key.clone()),
             CheckTarget::Row(table, key) => {
                 let Some(row) = self.cluster.state.row(*table, key) else { return key.clone() };
@@ -196,20 +201,12 @@ impl<'e> CheckResult<'e> {
         }
     }
 
-    /// Returns the description without an explanation, and the query from which a caller that needs one can get it.
-    pub fn describe(self) -> (Description, CauseQuery<'e>) {
-        let object = self.object();
-        let object_kind = self.target.kind();
-        let Diagnosis { mut finding, effect, cause_query } = (self.diagnosis)();
-        let CheckFinding { since, reason, evidence, details, clues, .. } = &mut finding;
-        let named = |noun: &str, prefix: &str| (format!("{noun} {}", job_name(&object)), format!("{prefix}:{object}"));
-        let (subject, history_of) = match (self.target, object_kind) {
+    /// Returns how sentences and the command `history` call the target, which is listed as `object`.
+    fn names(&self, object: &RowKey) -> TargetNames {
+        let named = |noun: &str, prefix: &str| (format!("{noun} {}", job_name(object)), format!("{prefix}:{object}"));
+        let (subject, in_history) = match (self.target, self.target.kind()) {
             (CheckTarget::Job(key), _) => (job_name(key), object.to_string()),
-            (CheckTarget::Node(id), _) => {
-                evidence.nodes.push(id.to_string());
-                clues.place = self.cluster.health.nodes.get(id).map(|node| self.cluster.place_of_node(node));
-                (format!("node {}", object.id), short(id))
-            }
+            (CheckTarget::Node(id), _) => (format!("node {}", object.id), short(id)),
             (CheckTarget::Token(accessor), _) => {
                 (format!("ACL token {}", object.id), format!("token:{}", short(accessor)))
             }
@@ -221,14 +218,33 @@ impl<'e> CheckResult<'e> {
             (_, ProblemObject::Servers) => ("the servers".to_owned(), "--all".to_owned()),
             _ => ("the scheduler".to_owned(), "--all".to_owned()),
         };
-        evidence.jobs.extend(self.job.filter(|job| job.is_child()).map(|job| job.row.key.id.to_string()));
+        TargetNames { subject, in_history }
+    }
+
+    /// Returns the description without an explanation, and the query from which a caller that needs one can get it.
+    pub fn describe(self) -> (Description, CauseQuery<'e>) {
+        let object = self.object();
+        let object_kind = self.target.kind();
+        let TargetNames { subject, in_history } = self.names(&object);
+        let Diagnosis { mut finding, effect, cause_query } = (self.diagnosis)();
+        let CheckFinding { since, reason, evidence, details, clues, .. } = &mut finding;
+        if let CheckTarget::Node(id) = self.target {
+            evidence.nodes.push(id.to_string());
+            clues.place = self.cluster.health.nodes.get(id).map(|node| self.cluster.place_of_node(node));
+        }
+        if let Some(job) = self.job
+            && job.is_child()
+        {
+            evidence.jobs.push(job.row.key.id.to_string());
+        }
         evidence.tidy();
         clues.next = Some(match clues.next.take() {
             Some(NextCommand::Nomad(command)) => NextCommand::Nomad(command.in_region(&self.cluster.region())),
             Some(other) => other,
-            None => NextCommand::History(vec![history_of]),
+            None => NextCommand::History(vec![in_history]),
         });
-        let job = self.job.filter(|_| self.is_about_allocations);
+        // Only a symptom of its allocations is judged by the harm to the job.
+        let job = if self.is_about_allocations { self.job } else { None };
         if reason.is_none() && self.check.info().role != CheckRole::LastResort {
             *reason = clues.error.as_ref().map(|error| error.pattern.clone());
         }

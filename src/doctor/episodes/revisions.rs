@@ -1,4 +1,7 @@
 //! Notes the facts of each problem whenever they change, so that a ledger can answer for any moment.
+//!
+//! An *episode* is the doctor's memory of one open problem. If several targets share it, its words describe one of
+//! them, the *example*.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -51,6 +54,7 @@ impl ProblemRevision {
 
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Revisions {
+    /// The revisions that the ledger has yet to take.
     #[serde(skip)]
     pub list: Vec<ProblemRevision>,
     /// The last revision of each open episode.
@@ -63,11 +67,12 @@ pub(crate) struct Revisions {
     pub to_recount: BTreeSet<EpisodeKey>,
     /// The episodes that quote other objects which have changed since the episode's example was examined.
     pub outdated: BTreeSet<EpisodeKey>,
+    /// True if the scheduler was paused at the last revision.
     is_scheduler_paused: bool,
     pub(super) advice: AdviceWatch,
     /// The open episodes that quote a comparison with the nodes.
     pub quoting_nodes: BTreeSet<EpisodeKey>,
-    /// The current entry has placed or ended an allocation.
+    /// True if the current entry has placed or ended an allocation.
     #[serde(skip)]
     pub has_room_changed: bool,
     /// The allocations that have taken room or given it back in the current entry.
@@ -81,7 +86,11 @@ pub(crate) struct Revisions {
 impl Revisions {
     /// Returns the episodes of other objects that depend on the `changed` ones.
     pub fn take_dependents(&mut self, changed: &[CheckTarget]) -> BTreeSet<EpisodeKey> {
-        changed.iter().filter_map(|target| self.dependents.remove(target)).flatten().collect()
+        let mut dependents = BTreeSet::new();
+        for target in changed {
+            dependents.extend(self.dependents.remove(target).unwrap_or_default());
+        }
+        dependents
     }
 
     /// Counts all episodes as examined if the scheduler was paused or resumed, because that changes their repairs.
@@ -98,8 +107,10 @@ impl Revisions {
         }
     }
 
+    /// Notes a revision, unless the problem has not changed.
     pub fn note(&mut self, key: &EpisodeKey, at: Index, mut problem: ProblemRecord) {
         if let Some(latest) = self.latest.get_mut(key) {
+            // With the counts of the last description, the problem equals that description unless more has changed.
             let counts = RunningCounts::of(&problem);
             RunningCounts::of(&latest.description).apply_to(&mut problem);
             if *latest.description == problem {
@@ -115,7 +126,10 @@ impl Revisions {
 
     /// Notes how many targets an episode has, without describing it. Returns false if it needs a new description.
     pub fn try_recount(&mut self, key: &EpisodeKey, at: Index, episode: &Episode) -> bool {
-        let Some(latest) = self.latest.get_mut(key).filter(|_| !self.outdated.contains(key)) else { return false };
+        if self.outdated.contains(key) {
+            return false;
+        }
+        let Some(latest) = self.latest.get_mut(key) else { return false };
         let Some(counts) = episode.counts_for(&latest.description) else { return false };
         self.list.extend(latest.recount(at, counts));
         true
@@ -128,7 +142,10 @@ impl Revisions {
 
     /// Returns the last revision of an open episode, unless the episode has been examined since.
     pub fn current(&self, key: &EpisodeKey) -> Option<ProblemRecord> {
-        self.latest.get(key).filter(|_| !self.is_pending(key)).map(ProblemRevision::problem)
+        if self.is_pending(key) {
+            return None;
+        }
+        self.latest.get(key).map(ProblemRevision::problem)
     }
 
     /// Forgets the last revision of an episode that has turned out to be a stage of another.

@@ -24,8 +24,9 @@ pub fn begin(
     cluster: &ClusterView<'_>,
 ) -> Option<Episode> {
     let outage = outage_of(target, cluster).filter(|outage| is_outage && !outage.is_over(cluster.now));
-    let starts = found.iter().map(|one| one.finding.since).chain(outage.map(|outage| outage.since));
+    let starts = found.iter().map(|description| description.finding.since).chain(outage.map(|outage| outage.since));
     let first = starts.map(|since| since.index).min()?;
+    // What a backup brings back begins with the restore, whatever its rows say.
     if let Some(restore) = cluster.health.restore.as_ref().filter(|restore| first <= restore.at.index) {
         for description in &mut found {
             description.finding.since = restore.at.max_by_entry(description.finding.since);
@@ -37,7 +38,7 @@ pub fn begin(
         }
         return Episode::new(target, found, is_outage, None);
     }
-    let is_bound = found.iter().any(|one| may_have_begun_unseen(target, one, cluster));
+    let is_bound = found.iter().any(|description| may_have_begun_unseen(target, description, cluster));
     let mut episode = Episode::new(target, found, is_outage, outage)?;
     episode.since.or_earlier |= is_bound;
     Some(episode)

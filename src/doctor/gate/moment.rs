@@ -11,7 +11,9 @@ pub(crate) struct DeployMoment {
     pub now: Timestamp,
     /// The current version.
     pub version: u64,
+    /// The entry that created the job. It changes if the job is purged and registered again.
     pub job_created: Index,
+    /// The last entry that changed the job's row.
     pub job_changed: Index,
     /// The versions that Nomad still keeps, the oldest first.
     pub versions: Vec<VersionFacts>,
@@ -20,21 +22,22 @@ pub(crate) struct DeployMoment {
     pub shape: JobShape,
     pub scheduling: SchedulingProgress,
     pub deployments: Vec<DeploymentFacts>,
-    /// Somebody has to say whether an allocation is healthy.
+    /// True if somebody has to say whether an allocation is healthy.
     pub has_manual_health: bool,
-    /// A group has fewer allocations, started or not, than it wants.
+    /// True if a group has fewer allocations, started or not, than it wants.
     pub lacks_allocs: bool,
     pub allocs: Vec<AllocFacts>,
     pub groups: Vec<GroupFacts>,
     /// The open problems of the job and of its runs.
     pub problems: Vec<GateProblem>,
-    /// The job runs on every node that fits it, and the token may not read the nodes.
+    /// True if the job runs on every node that fits it, and the token may not read the nodes.
     pub has_unknown_nodes: bool,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GroupFacts {
     pub name: String,
+    /// What the rows that garbage collection has left prove about the group.
     pub past: GroupPast,
     /// The failures in the job's summary that no remaining allocation of the current version accounts for.
     pub earlier_failures: i64,
@@ -58,6 +61,7 @@ pub(crate) enum VersionOrigin {
     Rollback,
 }
 
+/// A submission or a scaling, as its evaluation shows it.
 #[derive(Clone, Debug)]
 pub(crate) struct RequestFacts {
     pub eval: Id,
@@ -65,6 +69,7 @@ pub(crate) struct RequestFacts {
     pub time: Timestamp,
 }
 
+/// The kind of the job, and how far a batch job has come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum JobShape {
     /// The job is a service or a system job.
@@ -76,7 +81,7 @@ pub(crate) enum JobShape {
     /// The batch job has ended, and the allocations that completed may have had an older version, or been stopped.
     CollectedBatch,
     Parent {
-        /// The evidence has no finished run of its current version.
+        /// True if the evidence has no finished run of the current version.
         is_untried: bool,
     },
     Stopped,
@@ -84,7 +89,8 @@ pub(crate) enum JobShape {
     WithoutCount,
 }
 
-/// Evaluations that wait for a set time, or that are older than the current version, do not count.
+/// How far the scheduler has come with the job. Evaluations that wait for a set time, or that are older than the
+/// current version, do not count.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum SchedulingProgress {
     #[default]
@@ -97,6 +103,7 @@ pub(crate) enum SchedulingProgress {
 pub(crate) struct DeploymentFacts {
     pub version: u64,
     pub progress: DeploymentProgress,
+    /// The last entry that changed the deployment.
     pub changed: Index,
 }
 
@@ -107,7 +114,7 @@ pub(crate) enum DeploymentProgress {
     Paused,
     Successful,
     Failed,
-    /// It has failed, and the servers have put an older version back.
+    /// The deployment has failed, and the servers have put an older version back.
     RolledBack,
     Cancelled,
 }
@@ -123,9 +130,9 @@ pub(crate) struct AllocFacts {
     /// The worst check that does not pass, unless deployments ignore it.
     pub unsound_check: Option<CheckSymptom>,
     pub failure: Option<LastTaskFailure>,
-    /// Its client has called it healthy in a deployment.
+    /// True if the client has called the allocation healthy in a deployment.
     pub was_healthy: bool,
-    /// Its client does not answer for the results of checks.
+    /// True if the client does not answer for the results of checks.
     pub is_client_silent: bool,
     pub tasks: Vec<TaskFacts>,
 }
@@ -141,6 +148,7 @@ pub(crate) struct CheckSymptom {
 #[derive(Clone, Debug)]
 pub(crate) struct LastTaskFailure {
     pub time: Timestamp,
+    /// The failure in words, with its task and its allocation.
     pub clause: String,
 }
 
@@ -153,16 +161,17 @@ pub(crate) enum AllocProgress {
     /// A task has exited with 0 by design, and its next run has yet to start or to pass its checks.
     BetweenRuns,
     AwaitingReplacement,
-    /// It has failed, and Nomad will not replace it.
+    /// The allocation has failed, and Nomad will not replace it.
     GivenUp,
     Stopping,
-    /// It has ended, or its node is disconnected.
+    /// The allocation has ended, or its node is disconnected.
     Gone,
 }
 
+/// What the health checks of an allocation show.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum CheckFacts {
-    /// It passes its health checks, or has none.
+    /// The allocation passes its health checks, or has none.
     #[default]
     Fine,
     Pending,
@@ -179,14 +188,14 @@ pub(crate) enum CheckFacts {
 pub(crate) struct TaskFacts {
     pub slot: TaskSlot,
     pub running_since: Option<Timestamp>,
-    /// When it last failed or was restarted, other than after an exit with 0 by design.
+    /// When the task last failed or was restarted, other than after an exit with 0 by design.
     pub interrupted: Option<Timestamp>,
     pub crashes: Option<TaskCrashes>,
     /// The last failures of the allocations before this one, if garbage collection has removed one of them.
     pub collected_crashes: Option<TaskCrashes>,
 }
 
-/// A task keeps its slot when Nomad replaces its allocation.
+/// Identifies a task across the replacements of its allocation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct TaskSlot {
     pub alloc_name: String,
@@ -214,11 +223,12 @@ pub(crate) struct GateProblem {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum GateTopic {
-    /// It is about crashes, checks or a deployment. The other facts show whether those still keep the job from working.
+    /// The problem is about crashes, checks or a deployment. The other facts show whether those still keep the job from
+    /// working.
     Allocations,
     Shortfall,
     FailedRuns,
-    /// It is about the runs of older versions of a parent.
+    /// The problem is about the runs of older versions of a parent.
     OlderRuns,
     Other,
 }

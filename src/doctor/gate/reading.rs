@@ -30,10 +30,10 @@ use crate::doctor::types::terms::ProblemObject;
 use crate::fsm::row::Deployment;
 
 impl DeployMoment {
-    /// `problems` can include those of other objects.
+    /// Takes the facts of a job. `problems` can include those of other objects.
     pub(crate) fn of(job: &CheckedJob<'_>, problems: &[Problem], now: Timestamp) -> Self {
         let status = derive::of_job(&job.row.key, job.cluster);
-        let is_own = |problem: &&Problem| {
+        let is_of_job_or_run = |problem: &&Problem| {
             let key = problem.object_key();
             let parent = job.cluster.state.job(&key).and_then(|run| run.parent());
             problem.open
@@ -46,16 +46,20 @@ impl DeployMoment {
             version: job.row.version,
             job_created: job.row.indexes.create,
             job_changed: job.row.indexes.modify,
-            versions: job.own_history().versions().map(|own| version(job, own, &requests, now)).collect(),
+            versions: job.own_history().versions().map(|kept| version_facts(job, kept, &requests, now)).collect(),
             requests,
             shape: shape(job, &status),
             scheduling: scheduling(job),
             deployments: job.deployments().into_iter().map(deployment).collect(),
             has_manual_health: job.needs().groups().is_some_and(|all| all.iter().any(|group| group.has_manual_health)),
             lacks_allocs: job.unplaced_group().is_some(),
-            allocs: job.allocs().map(|one| alloc(job, one)).collect(),
+            allocs: job.allocs().map(|alloc| alloc_facts(job, alloc)).collect(),
             groups: groups(job),
-            problems: problems.iter().filter(is_own).filter_map(|one| problem(one, &status)).collect(),
+            problems: problems
+                .iter()
+                .filter(is_of_job_or_run)
+                .filter_map(|problem| gate_problem(problem, &status))
+                .collect(),
             has_unknown_nodes: !topics::can_judge_health(job.row, job.cluster.state.untraced().coverage()),
         }
     }
@@ -82,20 +86,26 @@ fn requests(job: &CheckedJob<'_>, now: Timestamp) -> Vec<RequestFacts> {
         .collect()
 }
 
-fn version(job: &CheckedJob<'_>, own: JobVersion<'_>, requests: &[RequestFacts], now: Timestamp) -> VersionFacts {
-    let origin = if is_rollback(job, own, requests) {
+fn version_facts(
+    job: &CheckedJob<'_>,
+    version: JobVersion<'_>,
+    requests: &[RequestFacts],
+    now: Timestamp,
+) -> VersionFacts {
+    let origin = if is_rollback(job, version, requests) {
         VersionOrigin::Rollback
-    } else if only_scales(own) {
+    } else if only_scales(version) {
         VersionOrigin::Scaling
     } else {
         VersionOrigin::Update
     };
-    let time = own.at().time.unwrap_or(now);
-    VersionFacts { number: own.number(), index: own.job().job_modify_index, time, origin }
+    let time = version.at().time.unwrap_or(now);
+    VersionFacts { number: version.number(), index: version.job().job_modify_index, time, origin }
 }
 
-/// Nomad soon collects the failed deployment. But the servers copy the stable version with its time of submission, so
-/// the copy seems older than the version before it. A deliberate revert gets a new time.
+/// Returns true if an automatic rollback has made the version. Nomad soon collects the failed deployment that shows
+/// this. But the servers copy the stable version with its time of submission, so the copy seems older than the version
+/// before it. A deliberate revert gets a new time.
 fn is_rollback(job: &CheckedJob<'_>, version: JobVersion<'_>, requests: &[RequestFacts]) -> bool {
     let has_made_it = |failed: &Deployment| {
         failed.job_version.checked_add(1) == Some(version.number()) && rollback_target(failed).is_some()
@@ -156,7 +166,7 @@ fn deployment(row: &Deployment) -> DeploymentFacts {
     DeploymentFacts { version: row.job_version, progress, changed: row.indexes.modify }
 }
 
-fn alloc<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocFacts {
+fn alloc_facts<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocFacts {
     let node = if job.is_on_every_node() { alloc.row.node_id.to_string() } else { String::new() };
     let slot = |task: &TrackedTask| TaskSlot {
         alloc_name: alloc.tracked.name.to_string(),
@@ -187,7 +197,8 @@ fn alloc<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocFacts {
     }
 }
 
-/// A reschedule can also follow a disconnect, so the job's summary must count a failure that no row shows.
+/// Returns the crashes of the collected allocations that this one has replaced. A reschedule can also follow a
+/// disconnect, so the job's summary must count a failure that no row shows.
 fn collected_crashes<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Option<TaskCrashes> {
     let traces = job.traces();
     let reschedules = job.cluster.stored.reschedules(alloc.row.origin);
@@ -221,6 +232,7 @@ pub(super) fn last_series(reschedules: &[Reschedule], version: u64, submitted: T
     series
 }
 
+/// Returns the worst health check that deployments count and that does not pass, or else one that is pending.
 fn unsound_check<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Option<CheckSymptom> {
     let results = job.check_results(alloc)?;
     if !results.unsound().any(|check| check.is_required) {
@@ -234,8 +246,8 @@ fn unsound_check<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Option<Ch
 }
 
 fn last_failure(alloc: CheckedAlloc<'_>) -> Option<LastTaskFailure> {
-    let own = alloc.failures().filter(|failing| failing.task.has_failed_here);
-    let last = own.max_by_key(|failing| failing.run.latest.time)?;
+    let failures = alloc.failures().filter(|failing| failing.task.has_failed_here);
+    let last = failures.max_by_key(|failing| failing.run.latest.time)?;
     let clause = format!("{} in allocation {}", last.facts(), short(&alloc.row.id));
     Some(LastTaskFailure { time: last.run.latest.time?, clause })
 }
@@ -257,7 +269,8 @@ fn exits_by_design(task: &TrackedTask) -> bool {
     task.clean_exits.is_some() && task.run.is_none()
 }
 
-/// A restart that is not routine follows the delay for too many attempts.
+/// Returns true if the task has exited with 0 by design, and waits for its next run. A restart that is not routine
+/// follows the delay for too many attempts.
 fn is_between_runs(task: &TrackedTask) -> bool {
     match task.pending {
         Some(TaskWait::Restart { is_routine, .. }) => is_routine && task.run.is_none(),
@@ -277,12 +290,17 @@ fn progress_of_live(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>, checks: Check
         exits_by_design(task)
             && task.running_since.is_some_and(|start| job.cluster.now.is_within(TIME_TO_PASS_CHECKS, start))
     };
-    match &due[..] {
-        all if all.iter().any(|task| task.waiting.is_some()) => AllocProgress::AwaitingTemplate,
-        all if tasks.is_empty() || !all.iter().all(|task| is_between_runs(task)) => AllocProgress::Starting,
-        [] if !(checks.is_unsound() && tasks.iter().any(has_just_resumed)) => AllocProgress::Running,
-        _ => AllocProgress::BetweenRuns,
+    if due.iter().any(|task| task.waiting.is_some()) {
+        return AllocProgress::AwaitingTemplate;
     }
+    if tasks.is_empty() || !due.iter().all(|task| is_between_runs(task)) {
+        return AllocProgress::Starting;
+    }
+    // A task that has just begun its next run gets the usual time to pass its checks.
+    if !due.is_empty() || (checks.is_unsound() && tasks.iter().any(has_just_resumed)) {
+        return AllocProgress::BetweenRuns;
+    }
+    AllocProgress::Running
 }
 
 /// The gate waits for a failing check in any case, so the time that a new allocation has for it makes no difference.
@@ -322,7 +340,7 @@ fn task(task: &TrackedTask, slot: TaskSlot, collected_crashes: Option<TaskCrashe
 }
 
 /// Returns `None` for a warning that only says that allocations were replaced.
-fn problem(problem: &Problem, status: &HealthStatus) -> Option<GateProblem> {
+fn gate_problem(problem: &Problem, status: &HealthStatus) -> Option<GateProblem> {
     let check = problem.record.check.id();
     let is_error = problem.is_open_error();
     let topic = match check {

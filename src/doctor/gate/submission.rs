@@ -12,13 +12,14 @@ pub(crate) enum SubmissionReceipt {
     Indexes {
         /// The submitted version was current at this entry.
         job: Index,
-        /// It is 0 for a periodic or parameterized job, which gets no evaluation.
+        /// The entry of the evaluation. It is 0 for a periodic or parameterized job, which gets none.
         eval: Index,
     },
+    /// The ID of the submission's evaluation.
     Eval(Id),
 }
 
-/// A submission or a scaling of a job. That of an unchanged file makes no new version.
+/// A submission or a scaling of a job. The submission of an unchanged file makes no new version.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct JobSubmission {
     pub job_created: Index,
@@ -28,10 +29,11 @@ pub(crate) struct JobSubmission {
 }
 
 impl DeployMoment {
-    /// An automatic rollback is no submission, so after one this returns the version that failed.
+    /// Returns the last submission. An automatic rollback is none, so after one this returns the version that failed.
     pub(super) fn newest_submission(&self) -> JobSubmission {
         let requested = self.requests.iter().map(|request| request.index).max().unwrap_or_default();
-        let is_submitted = |own: &&VersionFacts| own.origin != VersionOrigin::Rollback || own.index <= requested;
+        let is_submitted =
+            |version: &&VersionFacts| version.origin != VersionOrigin::Rollback || version.index <= requested;
         match self.versions.iter().rfind(is_submitted) {
             Some(version) => self.submission_of(version, requested),
             // Nomad can be set to keep only the current version, which is then the rollback.
@@ -58,15 +60,16 @@ impl DeployMoment {
         }
     }
 
+    /// Returns the version that was current at an entry, or `None` if Nomad may no longer keep that version.
     fn version_at(&self, entry: Index) -> Option<&VersionFacts> {
-        let version = self.versions.iter().rfind(|own| own.index <= entry)?;
+        let version = self.versions.iter().rfind(|version| version.index <= entry)?;
         // Stable and tagged versions outlive those that follow them.
         let next = self.versions_after(version.number).next();
         (version.index == entry || next.is_none_or(|next| next.number - 1 == version.number)).then_some(version)
     }
 
     pub(super) fn versions_after(&self, number: u64) -> impl Iterator<Item = &VersionFacts> {
-        self.versions.iter().filter(move |own| own.number > number)
+        self.versions.iter().filter(move |version| version.number > number)
     }
 
     fn submission_of(&self, version: &VersionFacts, requested: Index) -> JobSubmission {

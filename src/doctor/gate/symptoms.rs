@@ -7,9 +7,11 @@ use super::moment::{AllocFacts, AllocProgress, CheckFacts, LastTaskFailure};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct SeenSymptoms {
+    /// The last failure of a task that counts against the deploy.
     failure: Option<LastTaskFailure>,
     /// The last allocation with a check that did not pass, as it was then.
     unsound: Option<AllocFacts>,
+    /// True if that check did not pass at the last moment either.
     is_still_unsound: bool,
 }
 
@@ -21,7 +23,7 @@ impl AllocFacts {
 }
 
 impl SeenSymptoms {
-    /// `allocs` are those of the deploy, which was submitted at `since`.
+    /// Learns from one moment. `allocs` are those of the deploy, which was submitted at `since`.
     pub fn note(&mut self, allocs: &[&AllocFacts], since: Timestamp) {
         let failures = allocs.iter().filter_map(|alloc| {
             let is_over = matches!(alloc.progress, AllocProgress::Running | AllocProgress::Gone);
@@ -39,6 +41,7 @@ impl SeenSymptoms {
             self.is_still_unsound = true;
         } else if let Some(last) = &self.unsound {
             self.is_still_unsound = false;
+            // The symptom is forgotten once that allocation, or its replacement, passes its checks.
             let mut running = allocs.iter().filter(|alloc| alloc.progress == AllocProgress::Running);
             if running
                 .any(|alloc| (alloc.id == last.id || last.is_replaced_by(alloc)) && alloc.checks == CheckFacts::Fine)

@@ -11,7 +11,7 @@ use crate::doctor::checks::{CheckId, CheckRank, CheckRole};
 use crate::doctor::types::terms::ProblemObject;
 use crate::types::JobKey;
 
-/// The search considers only this many of an object's latest problems.
+/// The search for the problem that another follows from considers only this many of an object's latest problems.
 const MAX_CANDIDATES: usize = 64;
 /// Ends the search for the start of a chain, in case problems follow from each other in a circle.
 const MAX_CHAIN: usize = 64;
@@ -27,6 +27,7 @@ pub(super) fn origins<'m>(members: &'m [IncidentMember<'m>]) -> Vec<&'m Incident
     members.iter().map(origin).collect()
 }
 
+/// Finds the *leader* of a problem, which is the problem that it directly follows from.
 #[derive(Default)]
 struct LeaderSearch<'m> {
     /// The problems of each object, by start.
@@ -61,19 +62,20 @@ impl<'m> LeaderSearch<'m> {
         search
     }
 
+    /// Tries the kinds of leaders in the order of their strength.
     fn leader(&self, member: &IncidentMember<'_>) -> Option<&'m IncidentMember<'m>> {
         self.earlier_stage(member)
             .or_else(|| self.provider(member))
             .or_else(|| self.needed_object(member))
-            .or_else(|| self.own_fault(member))
+            .or_else(|| self.fault_of_same_object(member))
             .or_else(|| self.dead_node(member))
             .or_else(|| self.joint_exit(member))
     }
 
-    /// The node on which the job's outage began, together with those of other jobs.
+    /// Returns the problem of the node on which the job's outage began, together with those of other jobs.
     fn joint_exit(&self, member: &IncidentMember<'_>) -> Option<&'m IncidentMember<'m>> {
         let problem = member.problem;
-        if !problem.is_outage() || member.explanation.is_some() || member.has_own_story() {
+        if !problem.is_outage() || member.explanation.is_some() || member.has_better_explanation() {
             return None;
         }
         let mut nodes = self.joint_exits.get(&problem.object_key())?.iter().copied();
@@ -82,7 +84,7 @@ impl<'m> LeaderSearch<'m> {
         })
     }
 
-    /// The problems of an object that overlap with `member` in time.
+    /// Returns the problems of an object that overlap with `member` in time.
     fn candidates(
         &self,
         member: &IncidentMember<'_>,
@@ -97,18 +99,19 @@ impl<'m> LeaderSearch<'m> {
     /// An older release recorded a failed deployment apart from the fault that led to it. If the doctor has continued
     /// the deployment's problem after an upgrade, that problem stays in the incident of the fault.
     fn earlier_stage(&self, member: &IncidentMember<'_>) -> Option<&'m IncidentMember<'m>> {
-        let recorded_as =
-            |one: &IncidentMember<'_>| one.problem.links.facts.as_ref().map_or(one.check, |facts| facts.older_check);
+        let recorded_as = |other: &IncidentMember<'_>| {
+            other.problem.links.facts.as_ref().map_or(other.check, |facts| facts.older_check)
+        };
         let problem = member.problem;
         let check =
             problem.links.facts.as_ref()?.older_check.filter(|check| check.info().role == CheckRole::Deployment)?;
         self.candidates(member, problem.object_kind, problem.object_name())
-            .filter(|other| recorded_as(other).is_some_and(|own| own.info().rank < check.info().rank))
+            .filter(|other| recorded_as(other).is_some_and(|recorded| recorded.info().rank < check.info().rank))
             .filter(|other| (other.problem.since.index..=other.end()).contains(&problem.since.index))
             .min_by_key(|other| prominence(other.problem))
     }
 
-    /// The outage of the job that passed the effect on, such as that of a database.
+    /// Returns the outage of the job that passed the effect on, such as that of a database.
     fn provider(&self, member: &IncidentMember<'_>) -> Option<&'m IncidentMember<'m>> {
         let cause = member.origin?;
         let since = member.problem.since;
@@ -129,7 +132,7 @@ impl<'m> LeaderSearch<'m> {
             .min_by_key(|other| prominence(other.problem))
     }
 
-    /// The problem of a node, a volume or the like that the object needs.
+    /// Returns the problem of a node, a volume or the like that the object needs.
     fn needed_object(&self, member: &IncidentMember<'_>) -> Option<&'m IncidentMember<'m>> {
         let problem = member.problem;
         if member.explanation.is_some() {
@@ -143,8 +146,8 @@ impl<'m> LeaderSearch<'m> {
             .min_by_key(|other| prominence(other.problem))
     }
 
-    /// A problem of the same object that is closer to the fault.
-    fn own_fault(&self, member: &IncidentMember<'_>) -> Option<&'m IncidentMember<'m>> {
+    /// Returns a problem of the same object that is closer to the fault.
+    fn fault_of_same_object(&self, member: &IncidentMember<'_>) -> Option<&'m IncidentMember<'m>> {
         let has_same_cause = |other: &IncidentMember<'_>| member.cause.is_some() && member.cause == other.cause;
         self.candidates(member, member.problem.object_kind, member.problem.object_name())
             .filter(|other| other.rank < member.rank && (has_same_cause(other) || results_from(member, other)))
@@ -153,7 +156,8 @@ impl<'m> LeaderSearch<'m> {
             })
     }
 
-    /// The node whose silence is the cause. Through it, the jobs that a flapping node hurts reach that node's incident.
+    /// Returns the problem of the node whose missed heartbeat is the cause. Through it, the jobs that a flapping node
+    /// hurts reach that node's incident.
     fn dead_node(&self, member: &IncidentMember<'_>) -> Option<&'m IncidentMember<'m>> {
         let cause = if precedes_dead_node(member) { member.likely_cause() } else { member.explanation };
         let node = *self.dead_nodes.get(&cause?)?;
@@ -179,7 +183,7 @@ fn has_same_error(a: &IncidentMember<'_>, b: &IncidentMember<'_>) -> bool {
     a.error().zip(b.error()).is_some_and(|(a, b)| a.signature() == b.signature())
 }
 
-/// Both are problems of one object, and `other` has the earlier rank.
+/// Returns true if `member` results from `other`. Both are problems of one object, and `other` has the earlier rank.
 fn results_from(member: &IncidentMember<'_>, other: &IncidentMember<'_>) -> bool {
     let problem = member.problem;
     let fault = other.problem;

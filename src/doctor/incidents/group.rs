@@ -1,4 +1,4 @@
-//! An incident while it is formed, and the one way in which two of them are joined.
+//! A *group* is an incident while it is being formed. This file has the one way in which groups are joined.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,12 +14,12 @@ use crate::doctor::problems::record::ProblemRecord;
 /// What the leading problems of a group have in common.
 #[derive(Clone, Debug)]
 pub(super) enum Commonality {
-    /// They have one cause, or there is only one of them.
+    /// The problems have one cause, or there is only one of them.
     Cause,
-    /// They have one error, and may be confined to one place as well.
+    /// The problems have one error, and may be confined to one place as well.
     Error(Option<SharedPlace>),
     Place(SharedPlace),
-    /// They began in the same way at the same time.
+    /// The problems began in the same way at the same time.
     Onset,
 }
 
@@ -48,7 +48,7 @@ pub(super) enum Timing {
 }
 
 impl<'m> Group<'m> {
-    /// `members` has `lead`, and the problems that follow from it.
+    /// Returns the group of one problem. `members` has `lead`, and the problems that follow from it.
     pub fn new(lead: &'m IncidentMember<'m>, members: Vec<&'m IncidentMember<'m>>) -> Self {
         let problems = || members.iter().map(|member| member.problem);
         let since = problems().map(|problem| problem.since).fold(lead.problem.since, first);
@@ -57,23 +57,24 @@ impl<'m> Group<'m> {
         Group { members, leads: vec![lead], lead, commonality: Commonality::Cause, founder, since, until }
     }
 
-    /// Whether nothing but a cause holds the group together so far.
+    /// Returns true if nothing but a cause holds the group together so far.
     pub fn is_plain(&self) -> bool {
         matches!(self.commonality, Commonality::Cause)
     }
 
-    /// The problems that are compared with those of other groups. The leads of a plain group can be of any kind.
+    /// Returns the problems that are compared with those of other groups. If only a cause holds the group together, its
+    /// leading problems can be of any kind, so only one of them counts.
     pub fn subjects(&self) -> &[&'m IncidentMember<'m>] {
         if self.is_plain() { std::slice::from_ref(&self.lead) } else { &self.leads }
     }
 
-    /// The operation that is the cause of most leading problems.
+    /// Returns the operation, such as a wave of drains, that is the cause of most leading problems.
     pub fn operation(&self) -> Option<&'m Arc<Operation>> {
         let cause = majority_cause(self.subjects())?;
         self.members.iter().find(|member| member.cause == Some(cause))?.operation
     }
 
-    /// When the leading problem's failures began.
+    /// Returns when the leading problem's failures began.
     pub fn onset(&self) -> Mark {
         self.lead.first_failure().map_or(self.lead.problem.since, |stage| stage.since)
     }
@@ -81,14 +82,14 @@ impl<'m> Group<'m> {
     /// Returns one group of them all, or `None` if there are none.
     pub fn merge(groups: Vec<Self>, commonality: Commonality) -> Option<Self> {
         let is_by_cause = matches!(commonality, Commonality::Cause);
-        let narrowed = groups
+        let mut narrowed = groups
             .into_iter()
             .map(|group| if is_by_cause { group } else { Group { leads: group.subjects().to_vec(), ..group } });
-        let mut all = narrowed.reduce(|mut all, mut group| {
+        let mut all = narrowed.next()?;
+        for mut group in narrowed {
             all.leads.append(&mut group.leads);
             all.absorb(group);
-            all
-        })?;
+        }
         // Whether a problem is an error changes with time, and the group must not change with it.
         all.lead = all.leads.iter().min_by_key(|member| {
             let problem = member.problem;
@@ -119,7 +120,7 @@ fn first(a: Mark, b: Mark) -> Mark {
     if b.index < a.index { b } else { a }
 }
 
-/// `None` stands for an end that has not come.
+/// Returns the later of two ends. `None` stands for an end that has not come.
 fn last(a: Option<Mark>, b: Option<Mark>) -> Option<Mark> {
     Some(a?.max_by_entry(b?))
 }
@@ -156,6 +157,7 @@ pub(super) fn join<'m, K: Ord>(
 }
 
 impl Timing {
+    /// Sorts the groups by time, and cuts them into series in which each group continues those before it.
     fn split(self, mut groups: Vec<Group<'_>>) -> Vec<Vec<Group<'_>>> {
         groups.sort_by_cached_key(|group| {
             let onset = matches!(self, Timing::SameOnset).then(|| group.onset().time);
@@ -179,7 +181,7 @@ impl Timing {
         all
     }
 
-    /// Whether `next` belongs to the series whose newest group is `previous`, and that lasts until `until`.
+    /// Returns true if `next` belongs to the series whose newest group is `previous`, and that lasts until `until`.
     fn continues(self, previous: &Group<'_>, until: Option<Mark>, next: &Group<'_>) -> bool {
         let overlaps = until.is_none_or(|until| next.since.index <= until.index);
         match self {

@@ -1,8 +1,8 @@
 //! Decides which problems are one incident.
 //!
 //! Each problem that follows from no other begins as a group, together with its followers. The [`RULES`] then join
-//! groups, the strongest evidence first. All rules but the last have the same form: they give groups a key, and join those
-//! that have one key and are close enough in time. A group is never split again.
+//! groups, the strongest evidence first. All rules but the last have the same form: they give groups a key, and join
+//! those that have one key and are close enough in time. A group is never split again.
 //!
 //! Two faults are kept apart in two ways. A group that a proven cause explains has no key for errors, places or onsets,
 //! so no similarity can join it with another fault. And suspects come after those, so that an innocent act cannot pull
@@ -26,6 +26,7 @@ const RULES: [Rule; 8] =
 const MANY_REFUSALS: usize = 4;
 /// Fewer jobs or nodes than this can fail at the same time by chance.
 const FEWEST_AT_ONSET: usize = 3;
+/// Fewer nodes of the default pool than this can miss their heartbeats at the same time by chance.
 const MANY_SILENT_NODES: usize = 5;
 
 pub(super) fn group<'m>(members: &'m [IncidentMember<'m>]) -> Vec<Group<'m>> {
@@ -41,8 +42,8 @@ fn merged(groups: Vec<Group<'_>>, commonality: Commonality) -> Vec<Group<'_>> {
     Group::merge(groups, commonality).into_iter().collect()
 }
 
-/// Whether the group may be joined with others that look like it. A node's own report, such as a missed heartbeat, is a
-/// proven cause for its jobs, but it does not say why the node failed.
+/// Returns true if the group may be joined with others that look like it. A node's own report, such as a missed
+/// heartbeat, is a proven cause for its jobs, but it does not say why the node failed.
 fn is_unexplained(group: &Group<'_>) -> bool {
     group.lead.explanation.is_none() || (group.lead.is_node() && group.lead.operation.is_none())
 }
@@ -57,6 +58,7 @@ fn by_provider<'m>(groups: Vec<Group<'m>>) -> Vec<Group<'m>> {
     join(groups, Timing::Overlap, key, |series| merged(series, Commonality::Cause))
 }
 
+/// Joins the unexplained problems that have the same distinctive error.
 fn by_error<'m>(groups: Vec<Group<'m>>) -> Vec<Group<'m>> {
     let key = |group: &Group<'m>| {
         let lead = group.lead;
@@ -98,6 +100,7 @@ enum PlaceKind<'m> {
     },
 }
 
+/// Joins the problems that are confined to one node, or to nodes with a common trait.
 fn by_place<'m>(groups: Vec<Group<'m>>) -> Vec<Group<'m>> {
     let key = |group: &Group<'m>| {
         let lead = group.lead;
@@ -117,7 +120,7 @@ fn by_place<'m>(groups: Vec<Group<'m>>) -> Vec<Group<'m>> {
             return Some(PlaceKind::Nodes { check: problem.check.name(), sender });
         }
         // A job or a version that has worked nowhere explains its failures better than its nodes do.
-        if !place.works_elsewhere && (problem.never_worked || lead.has_submission() || lead.has_own_story()) {
+        if !place.works_elsewhere && (problem.never_worked || lead.has_submission() || lead.has_better_explanation()) {
             return None;
         }
         if lead.origin.is_some_and(|cause| cause.is_outage_of_provider()) {
@@ -154,7 +157,12 @@ fn onset_kind<'m>(group: &Group<'m>) -> Option<OnsetKind<'m>> {
     // A snapshot has the true time of the first failure only if it shows the run before it.
     let is_dated =
         !group.onset().or_earlier || first.and_then(Symptom::scope).is_some_and(|scope| scope.follows_steady_run);
-    if !is_unexplained(group) || !group.is_plain() || lead.problem.never_worked || lead.has_own_story() || !is_dated {
+    if !is_unexplained(group)
+        || !group.is_plain()
+        || lead.problem.never_worked
+        || lead.has_better_explanation()
+        || !is_dated
+    {
         return None;
     }
     match first.and_then(Symptom::failure).map(|failure| &failure.issue) {
@@ -166,6 +174,7 @@ fn onset_kind<'m>(group: &Group<'m>) -> Option<OnsetKind<'m>> {
     }
 }
 
+/// Joins the problems that began in the same way within seconds of each other.
 fn by_onset(groups: Vec<Group<'_>>) -> Vec<Group<'_>> {
     join(groups, Timing::SameOnset, onset_kind, |series| {
         if nodes::are_related(&series.iter().map(|group| group.lead).collect::<Vec<_>>()) {

@@ -28,7 +28,7 @@ impl<'m> AffectedJobs<'m> {
         let mut jobs = BTreeMap::new();
         for member in members.iter().copied().filter(|member| member.is_job()) {
             let worst = jobs.entry(object_of(member.problem)).or_insert(member);
-            *worst = std::cmp::min_by_key(*worst, member, |one| one.problem.harm());
+            *worst = std::cmp::min_by_key(*worst, member, |member| member.problem.harm());
         }
         AffectedJobs(jobs.into_values().collect())
     }
@@ -38,15 +38,10 @@ impl<'m> AffectedJobs<'m> {
         let mut all = Vec::new();
         for harm in [JobHarm::Down, JobHarm::GroupDown] {
             let jobs: Vec<_> = self.0.iter().copied().filter(|job| job.problem.harm() == harm).collect();
+            let mut counts = jobs.iter().filter_map(|job| job.problem.working_count());
             let loss = match harm {
                 JobHarm::GroupDown => "a group down",
-                _ if jobs
-                    .iter()
-                    .filter_map(|job| job.problem.working_count())
-                    .any(|working_count| working_count.counts_working) =>
-                {
-                    "nothing working"
-                }
+                _ if counts.any(|count| count.counts_working) => "nothing working",
                 _ => "nothing running",
             };
             if !jobs.is_empty() {
@@ -60,8 +55,8 @@ impl<'m> AffectedJobs<'m> {
         self.0.iter().all(|job| job.problem.harm() != JobHarm::Unknown)
     }
 
-    /// `3 of them have nothing running`. An exact number would say that the other jobs are better off, so the clause
-    /// has one only if that is known.
+    /// Returns a clause such as `3 of them have nothing running`. An exact number would say that the other jobs are
+    /// better off, so the clause has one only if that is known.
     fn count(&self, HarmedJobs { names, state }: &HarmedJobs, among: &str) -> String {
         if self.is_all_known() {
             format!("{}{among} {state}", names.len())
@@ -72,7 +67,7 @@ impl<'m> AffectedJobs<'m> {
         }
     }
 
-    /// `7 jobs are affected, and 1 has nothing running`. `subject` makes `7 jobs` of the number.
+    /// Returns words such as `7 jobs are affected, and 1 has nothing running`. `subject` makes `7 jobs` of the number.
     pub fn words(&self, subject: impl Fn(usize) -> String, tense: Tense) -> Option<String> {
         let down = self.down(tense);
         if self.0.len() > MAX_NAMED {
@@ -103,8 +98,8 @@ impl<'m> AffectedJobs<'m> {
         (missing > 0).then(|| format!("; {lack} {}", counted(missing, "allocation")))
     }
 
-    /// `; 14 of them have nothing running`, for a sentence that has already counted `mentioned` of the jobs.
-    /// `has_others` is true if that sentence has also counted jobs whose problems have ended.
+    /// Returns clauses such as `; 14 of them have nothing running`, for a sentence that has already counted `mentioned`
+    /// of the jobs. `has_others` is true if that sentence has also counted jobs whose problems have ended.
     pub fn words_after(&self, mentioned: usize, has_others: bool, tense: Tense) -> String {
         let more = self.0.len().saturating_sub(mentioned);
         let mut text = if more == 0 { String::new() } else { format!("; {more} more {} affected", are(more, tense)) };
@@ -119,6 +114,7 @@ impl<'m> AffectedJobs<'m> {
     }
 }
 
+/// Returns true if a task of the job has failed with a known error.
 pub(super) fn fails(member: &IncidentMember<'_>) -> bool {
     member.first_failure().is_some() && member.error().is_some()
 }
@@ -181,7 +177,8 @@ pub(super) fn reason(
         2 => format!("the {}: {shared}", counted_objects(subjects)),
         _ => format!("all {}: {shared}", counted_objects(subjects)),
     });
-    let of_example = example.filter(|_| error.is_none()).and_then(|example| {
+    let example = if error.is_some() { None } else { example };
+    let of_example = example.and_then(|example| {
         let name = example.problem.object_name();
         let error = excerpt(&example.error()?.text);
         // A problem that has ended keeps the error of only one moment.
@@ -206,16 +203,20 @@ pub(super) fn noun(kind: ProblemObject) -> &'static str {
     }
 }
 
-/// `20 jobs`.
+/// Returns words such as `20 jobs`, or `20 objects` if they are of different kinds.
 pub(super) fn counted_objects(members: &[&IncidentMember<'_>]) -> String {
     let kinds: BTreeSet<_> = members.iter().map(|member| noun(member.problem.object_kind)).collect();
-    counted(count_objects(members), kinds.first().filter(|_| kinds.len() == 1).unwrap_or(&"object"))
+    let kind = match kinds.first() {
+        Some(kind) if kinds.len() == 1 => kind,
+        _ => "object",
+    };
+    counted(count_objects(members), kind)
 }
 
 /// Returns the name of each object once, sorted by kind and name.
 pub(super) fn names(members: &[&IncidentMember<'_>]) -> Vec<String> {
     let objects = members.iter().map(|member| (member.problem.object_kind, member.problem.object_name()));
-    objects.into_iter().collect::<BTreeSet<_>>().into_iter().map(|(_, name)| name).collect()
+    objects.collect::<BTreeSet<_>>().into_iter().map(|(_, name)| name).collect()
 }
 
 pub(super) fn are(number: usize, tense: Tense) -> &'static str {

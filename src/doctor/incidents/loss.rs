@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::types::terms::{ProblemObject, ProblemSeverity};
 
-/// The worst sorts first.
+/// What kind of loss a problem is. The worst sorts first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum LossLevel {
     /// The servers may lose their quorum, without which no job can be repaired.
     Quorum,
     /// A job that worked has a group in which nothing runs steadily.
     Down,
-    /// Any other error of something that worked.
+    /// Something that worked has any other error.
     Degraded,
     NeverWorked,
     /// A summary misleads its readers, but no work is lost.
@@ -28,6 +28,13 @@ pub(super) struct IncidentLoss {
     jobs_down: Reverse<usize>,
     missing_allocations: Reverse<i64>,
     objects: Reverse<usize>,
+}
+
+/// What one object has lost. The greatest loss sorts first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct ObjectLoss {
+    level: LossLevel,
+    missing: Reverse<i64>,
 }
 
 impl LossLevel {
@@ -48,17 +55,17 @@ impl IncidentLoss {
     pub fn of<'p>(problems: impl Iterator<Item = &'p ProblemRecord>) -> Option<Self> {
         let mut objects = BTreeMap::new();
         for problem in problems.filter(|problem| problem.open) {
-            let own = (LossLevel::of(problem), Reverse(missing_allocations(problem)));
-            let worst = objects.entry((problem.object_kind, &problem.namespace, &problem.object)).or_insert(own);
-            *worst = own.min(*worst);
+            let loss = ObjectLoss { level: LossLevel::of(problem), missing: Reverse(missing_allocations(problem)) };
+            let worst = objects.entry((problem.object_kind, &problem.namespace, &problem.object)).or_insert(loss);
+            *worst = loss.min(*worst);
         }
-        let level = objects.values().map(|(level, _)| *level).min()?;
+        let level = objects.values().map(|loss| loss.level).min()?;
         // What never worked adds nothing to the loss of what did.
-        let lost = objects.values().filter(|(own, _)| *own == level || *own != LossLevel::NeverWorked);
+        let lost = objects.values().filter(|loss| loss.level == level || loss.level != LossLevel::NeverWorked);
         Some(IncidentLoss {
             level,
-            jobs_down: Reverse(objects.values().filter(|(own, _)| *own == LossLevel::Down).count()),
-            missing_allocations: Reverse(lost.map(|(_, missing)| missing.0).fold(0, i64::saturating_add)),
+            jobs_down: Reverse(objects.values().filter(|loss| loss.level == LossLevel::Down).count()),
+            missing_allocations: Reverse(lost.map(|loss| loss.missing.0).fold(0, i64::saturating_add)),
             objects: Reverse(objects.len()),
         })
     }

@@ -57,18 +57,20 @@ pub(super) fn of<'p>(problems: &'p [Problem]) -> Vec<IncidentMember<'p>> {
     // An older ledger knows only the entry of a cause. After an upgrade, other problems know the same act in full.
     let causes = problems.iter().filter_map(|problem| problem.cause.as_ref());
     let acts: HashMap<_, _> = causes.filter(|cause| cause.act.is_some()).map(|cause| (cause.index, cause)).collect();
-    let in_full =
-        |cause: &'p ProblemCause| acts.get(&cause.index).filter(|_| cause.act.is_none()).map_or(cause, |act| *act);
+    let in_full = |cause: &'p ProblemCause| match acts.get(&cause.index) {
+        Some(with_act) if cause.act.is_none() => *with_act,
+        _ => cause,
+    };
     let mut keys = HashMap::default();
     let mut members = Vec::with_capacity(problems.len());
     for (position, rendered) in problems.iter().enumerate() {
         let problem = &rendered.record;
         let origin = origin_of(problem);
-        let own = origin.map(in_full);
-        let operation = own.and_then(|cause| operations.with_act(cause));
+        let full_origin = origin.map(in_full);
+        let operation = full_origin.and_then(|cause| operations.with_act(cause));
         let identity = match operation {
             Some(operation) => Some(CauseIdentity::Operation(operation.id())),
-            None => own.map(ProblemCause::identity),
+            None => full_origin.map(ProblemCause::identity),
         };
         let next_key = CauseKey(keys.len());
         let cause = identity.map(|identity| *keys.entry(identity).or_insert(next_key));
@@ -123,11 +125,12 @@ fn origin_of(problem: &ProblemRecord) -> Option<&ProblemCause> {
 /// An outage keeps the rank of its fault when a failed deployment becomes its leading symptom.
 fn rank(problem: &ProblemRecord, check: Option<CheckId>) -> CheckRank {
     let stages = problem.stage_facts();
-    let own = check.map_or(CheckRank::Fault, |check| check.info().rank);
-    stages.map(|stage| stage.symptom.check().info().rank).fold(own, CheckRank::min)
+    let of_check = check.map_or(CheckRank::Fault, |check| check.info().rank);
+    stages.map(|stage| stage.symptom.check().info().rank).fold(of_check, CheckRank::min)
 }
 
-/// An older ledger has no basis. Its causes were as good as proof, apart from the submission of a job.
+/// Returns true if the cause settles the incident. An older ledger does not say whether a cause is proven. Its causes
+/// were as good as proof, apart from the submission of a job.
 fn is_conclusive(cause: &ProblemCause) -> bool {
     cause.is_proven() || (cause.act.is_none() && cause.version.is_none())
 }
@@ -162,7 +165,8 @@ impl ProvenCauses {
     fn only_one_at(&self, entry: Index) -> Option<CauseKey> {
         let latest = self.far_reaching.range(..=(entry, CauseKey(usize::MAX))).rev().take(MAX_CANDIDATES);
         let mut in_effect = latest.filter(|(_, end)| entry <= **end).map(|((_, key), _)| *key);
-        in_effect.next().filter(|_| in_effect.next().is_none())
+        let first = in_effect.next()?;
+        in_effect.next().is_none().then_some(first)
     }
 }
 
@@ -175,7 +179,7 @@ impl<'p> IncidentMember<'p> {
         self.problem.object_kind == ProblemObject::Node
     }
 
-    /// Whether the problem is that a node sends no heartbeats, once or again and again.
+    /// Returns true if the problem is that a node sends no heartbeats, once or again and again.
     pub fn is_silence(&self) -> bool {
         self.is_down() || self.is_flapping()
     }
@@ -201,38 +205,40 @@ impl<'p> IncidentMember<'p> {
         self.problem.links.clues.place.as_ref()
     }
 
-    /// The explanation, or else the suspect.
+    /// Returns the cause that settles the incident, or else the suspect.
     pub fn likely_cause(&self) -> Option<CauseKey> {
         self.explanation.or(self.cause)
     }
 
-    /// Whether the cause is a new version of a job.
+    /// Returns true if the cause is a new version of a job.
     pub fn has_submission(&self) -> bool {
         self.problem.cause.as_ref().is_some_and(|cause| cause.version.is_some())
     }
 
     /// Returns true if the problem has a better explanation than its similarity to others: a job that it needs is down,
     /// or it only exits with 1 after an act on a job or a variable.
-    pub fn has_own_story(&self) -> bool {
+    pub fn has_better_explanation(&self) -> bool {
         let Some(cause) = self.origin else { return false };
-        let is_own = cause
+        let is_about_job_or_variable = cause
             .act
             .as_ref()
             .is_some_and(|act| matches!(act.object, ChangedObject::Job(_) | ChangedObject::Variable(_)));
-        cause.is_outage_of_provider() || (is_own && self.problem.has_only_generic_exits())
+        cause.is_outage_of_provider() || (is_about_job_or_variable && self.problem.has_only_generic_exits())
     }
 
-    /// The IDs of the nodes that have had the problem. Only the place of a job lists them, and not in an older ledger.
+    /// Returns the IDs of the nodes that have had the problem. Only the place of a job lists its earlier nodes too, and
+    /// not in an older ledger.
     pub fn nodes(&self) -> &'p [String] {
         self.place().map(|place| &place.nodes).filter(|nodes| !nodes.is_empty()).unwrap_or(&self.problem.evidence.nodes)
     }
 
-    /// Returns the stage in which a task first failed. An outage can begin earlier, and go on later, with other symptoms.
+    /// Returns the stage in which a task first failed. An outage can begin earlier, and go on later, with other
+    /// symptoms.
     pub fn first_failure(&self) -> Option<&'p StageFacts> {
         self.problem.stage_facts().filter(|stage| stage.symptom.scope().is_some()).min_by_key(|stage| stage.since.index)
     }
 
-    /// The last entry of the problem; beyond any entry while it is open.
+    /// Returns the last entry of the problem. While the problem is open, that is beyond any entry.
     pub fn end(&self) -> Index {
         self.problem.until.map_or(Index(u64::MAX), |until| until.index)
     }

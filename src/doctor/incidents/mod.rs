@@ -37,34 +37,34 @@ use words::IncidentWords;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Incident<'p> {
-    /// `None` if it is unknown, or if the problems have different ones. It is proven only if it is proven for the
-    /// incident as a whole. If it is an operation, it stands for all the operation's acts.
+    /// The cause that the problems share. It is `None` if it is unknown, or if they have different ones. It is proven
+    /// only if it is proven for the incident as a whole. If it is an operation, it stands for all the operation's acts.
     pub cause: Option<&'p ProblemCause>,
-    /// Not empty. The one that says most about the incident is first.
+    /// The problems, of which there is at least one. The one that says most about the incident is first.
     pub problems: Vec<&'p Problem>,
-    /// It stays the same while problems join and end.
+    /// The ID stays the same while problems join and end.
     pub id: &'p str,
     /// What the problems share. It also covers those that a filter left out.
     pub text: &'p str,
     pub severity: ProblemSeverity,
-    /// Whether any of its problems is, also one that is not listed here.
+    /// True if any problem of the incident is open, even one that is not listed here.
     pub open: bool,
     pub since: Mark,
     /// How many jobs, nodes and other objects `text` is about.
     pub objects: usize,
-    /// The names of those that it counts first.
+    /// The names of the objects that `text` counts first.
     pub names: &'p [String],
     /// What a person reads in place of `text`. `None` for a problem that was added to a report.
     pub(super) brief: Option<&'p IncidentWords>,
-    /// Whether all the problems that `text` is about are listed.
+    /// True if all the problems that `text` is about are listed.
     pub(crate) is_whole: bool,
     /// The command that shows the operation, if the cause is one.
     pub(super) operation_history: Option<&'p str>,
-    /// The ID for its page, which follows from the object of its first problem.
+    /// The ID under which an alert pages somebody. It follows from the object of the first problem.
     pub(crate) page: &'p str,
 }
 
-/// The ID of an incident whose first problem is `founder`.
+/// Returns the ID of an incident whose first problem is `founder`.
 pub(super) fn incident_id(founder: &ProblemRecord) -> String {
     short_hash(&["incident", &founder.id])
 }
@@ -97,8 +97,9 @@ fn count_objects(members: &[&IncidentMember<'_>]) -> usize {
     members.iter().map(|member| object_of(member.problem)).collect::<BTreeSet<_>>().len()
 }
 
-/// Whether a problem that begins after this one has ended can still join its incident. That takes a proven cause or an
-/// operation, and must happen within [`DECISION_MEMORY`](crate::cluster::health::thresholds::DECISION_MEMORY).
+/// Returns true if a problem that begins after this one has ended can still join its incident. That takes a proven
+/// cause or an operation, and must happen within
+/// [`DECISION_MEMORY`](crate::cluster::health::thresholds::DECISION_MEMORY).
 pub(super) fn can_be_continued(problem: &ProblemRecord) -> bool {
     problem.cause.as_ref().is_some_and(|cause| cause.is_proven() || cause.operation.is_some())
 }
@@ -136,7 +137,7 @@ pub(super) fn find(problems: &mut [Problem]) -> Vec<IncidentSummary> {
 }
 
 impl<'p> Incident<'p> {
-    /// For a problem that was added to a report.
+    /// Returns the incident of a problem that a caller has added to a finished report.
     pub(super) fn alone(problem: &'p Problem) -> Self {
         Incident {
             cause: problem.cause.as_ref(),

@@ -1,4 +1,5 @@
-//! Decides whether problems are confined to one node, or to nodes with a trait that healthy nodes lack.
+//! Decides whether problems are confined to one node, or to nodes with a trait that healthy nodes lack. A *trait* is a
+//! property that several nodes can share, such as their rack or a version of a driver.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,8 +39,8 @@ pub(super) struct TraitSpread {
 impl TraitSpread {
     fn of(members: &[&IncidentMember<'_>], text: &str) -> Self {
         let affected = members.iter().flat_map(|member| member.nodes()).collect::<BTreeSet<_>>().len();
-        let traits = places(members).flat_map(|place| &place.traits).filter(|own| own.text == text);
-        let nodes = traits.map(|own| own.nodes).fold(affected, usize::max);
+        let traits = places(members).flat_map(|place| &place.traits).filter(|node_trait| node_trait.text == text);
+        let nodes = traits.map(|node_trait| node_trait.nodes).fold(affected, usize::max);
         let cluster_size = places(members).map(|place| place.cluster_size).max().unwrap_or_default();
         TraitSpread { affected, nodes, cluster_size }
     }
@@ -48,10 +49,12 @@ impl TraitSpread {
         self.affected == self.nodes
     }
 
+    /// Returns true if all nodes with the trait are affected, or at least three quarters of several.
     fn is_nearly_all(self) -> bool {
         self.is_all() || (self.affected >= FEWEST_NODES && 4 * self.affected >= 3 * self.nodes)
     }
 
+    /// Returns true if as many random nodes would hardly all have the trait.
     fn is_beyond_chance(self) -> bool {
         let share = self.nodes as f64 / self.cluster_size.max(1) as f64;
         self.affected >= FEWEST_NODES && share.powi(self.affected.try_into().unwrap_or(i32::MAX)) < MAX_CHANCE
@@ -64,10 +67,11 @@ fn places<'p>(members: &[&IncidentMember<'p>]) -> impl Iterator<Item = &'p Place
 
 /// Returns the traits that all members have, in the order of the first.
 fn common_traits<'p>(members: &[&IncidentMember<'p>]) -> Vec<&'p str> {
-    let texts =
-        |member: &IncidentMember<'p>| member.place().into_iter().flat_map(|place| &place.traits).map(|own| &*own.text);
+    let texts = |member: &IncidentMember<'p>| {
+        member.place().into_iter().flat_map(|place| &place.traits).map(|node_trait| &*node_trait.text)
+    };
     let Some((first, others)) = members.split_first() else { return Vec::new() };
-    texts(first).filter(|text| others.iter().all(|other| texts(other).any(|own| own == *text))).collect()
+    texts(first).filter(|text| others.iter().all(|other| texts(other).any(|other_text| other_text == *text))).collect()
 }
 
 fn common_node<'p>(members: &[&IncidentMember<'p>]) -> Option<&'p str> {
@@ -90,13 +94,14 @@ fn is_node_at_fault(members: &[&IncidentMember<'_>]) -> bool {
     is_node_failing && count_objects(members) > 2 && !have_different_exit_codes(members)
 }
 
-/// True if each task has exited by itself, and no two with the same code. That suggests a separate fault in each job.
+/// Returns true if each task has exited by itself, and no two with the same code. That suggests a separate fault in
+/// each job.
 fn have_different_exit_codes(members: &[&IncidentMember<'_>]) -> bool {
     let codes = members.iter().filter_map(|member| match member.first_failure()?.symptom.failure()?.issue {
         TaskIssue::Exit { code, signal: 0 } => Some(code),
         _ => None,
     });
-    codes.into_iter().collect::<BTreeSet<_>>().len() == members.len()
+    codes.collect::<BTreeSet<_>>().len() == members.len()
 }
 
 fn is_trait_at_fault(members: &[&IncidentMember<'_>], spread: TraitSpread) -> bool {
@@ -108,6 +113,7 @@ fn is_trait_at_fault(members: &[&IncidentMember<'_>], spread: TraitSpread) -> bo
         let flapping = members.iter().filter(|member| member.is_flapping()).count();
         return spread.is_nearly_all() || (flapping > 1 && spread.is_beyond_chance());
     }
+    // The trait is only to blame if the same jobs work on nodes that lack it.
     let has_contrast = match count_working_elsewhere(members) {
         0 => false,
         1 => spread.affected >= FEWEST_NODES,
@@ -127,14 +133,16 @@ pub(super) fn are_related(members: &[&IncidentMember<'_>]) -> bool {
 
 /// Returns the place that all these problems share, if the evidence blames it.
 pub(super) fn shared(members: &[&IncidentMember<'_>]) -> Option<SharedPlace> {
-    if let Some(node) = common_node(members).filter(|_| places(members).any(|place| place.cluster_size > 1)) {
+    if let Some(node) = common_node(members)
+        && places(members).any(|place| place.cluster_size > 1)
+    {
         return Some(SharedPlace::Node(node.to_owned()));
     }
     let mut traits: Vec<_> =
         common_traits(members).into_iter().map(|text| (text, TraitSpread::of(members, text))).collect();
     traits.retain(|(_, spread)| is_trait_at_fault(members, *spread));
     let spread = traits.iter().map(|(_, spread)| *spread).min_by_key(|spread| spread.nodes)?;
-    let texts = traits.iter().filter(|(_, own)| own.nodes == spread.nodes).map(|(text, _)| (*text).to_owned());
+    let texts = traits.iter().filter(|(_, other)| other.nodes == spread.nodes).map(|(text, _)| (*text).to_owned());
     Some(SharedPlace::Trait { texts: texts.collect(), spread })
 }
 

@@ -1,4 +1,5 @@
-//! Operations as the causes of incidents.
+//! Operations as the causes of incidents. An *operation* is a series of acts with one purpose, such as a wave of drains
+//! or the same change to many jobs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,8 +24,8 @@ pub(super) fn as_cause(operation: &Arc<Operation>) -> ProblemCause {
     ProblemCause { operation: Some(operation.clone()), ..cause.with_sender_of(operation) }
 }
 
-/// The operations that the causes of some problems are part of.
-/// It can differ from a cause's own `operation`, and the IDs of stored incidents depend on it.
+/// The operations that the causes of some problems are part of. The one for an act can differ from the cause's own
+/// `operation`, and the IDs of stored incidents depend on it.
 pub(super) struct KnownOperations<'p> {
     /// A problem has an operation as the doctor last knew it, so one that ended early has too small a copy.
     largest: BTreeMap<Index, &'p Arc<Operation>>,
@@ -46,7 +47,7 @@ impl<'p> KnownOperations<'p> {
         let of_acts = caused().filter_map(|(problem, cause)| {
             let mut candidates = largest.range(..=cause.index).rev().take(MAX_CANDIDATES).map(|(_, known)| *known);
             let operation =
-                cause.operation.as_ref().or_else(|| candidates.find(|one| is_part_of(problem, cause, one)))?;
+                cause.operation.as_ref().or_else(|| candidates.find(|known| is_part_of(problem, cause, known)))?;
             Some((cause.identity_of_act(), operation.id()))
         });
         KnownOperations { of_acts: of_acts.collect(), largest }
@@ -63,26 +64,31 @@ impl<'p> KnownOperations<'p> {
 }
 
 fn is_part_of(problem: &ProblemRecord, cause: &ProblemCause, operation: &Operation) -> bool {
-    let Some(act) = cause.act.as_ref().filter(|_| cause.index <= operation.last.index) else { return false };
+    let Some(act) = &cause.act else { return false };
+    if cause.index > operation.last.index {
+        return false;
+    }
     let sender = operation.sender.as_ref();
     let has_sender = cause.by.is_some() == sender.is_some()
-        && cause.accessor.as_ref() == sender.and_then(|one| one.accessor.as_ref());
-    let own_pool = problem.links.clues.place.as_ref().and_then(|place| place.pool.as_ref());
+        && cause.accessor.as_ref() == sender.and_then(|sender| sender.accessor.as_ref());
+    let pool_of_problem = problem.links.clues.place.as_ref().and_then(|place| place.pool.as_ref());
     match (&operation.kind, &act.change) {
         _ if cause.index == operation.id() => true,
-        (OperationKind::NodeReplacement { pool, .. }, ActChange::Joined { .. }) => own_pool == Some(pool),
+        (OperationKind::NodeReplacement { pool, .. }, ActChange::Joined { .. }) => pool_of_problem == Some(pool),
         (OperationKind::NodeUpgrade { values }, ActChange::Reregistered { changes }) => {
             changes.iter().any(|change| values.iter().any(|value| value.is_set_by(change)))
         }
         _ if !has_sender => false,
-        (OperationKind::Drains { pool }, ActChange::DrainStarted { .. }) => pool.is_some() && pool.as_ref() == own_pool,
-        (OperationKind::JobChange { change, .. }, _) => cause.job_changes().iter().any(|own| change.is_made_by(own)),
+        (OperationKind::Drains { pool }, ActChange::DrainStarted { .. }) => {
+            pool.is_some() && pool.as_ref() == pool_of_problem
+        }
+        (OperationKind::JobChange { change, .. }, _) => cause.job_changes().iter().any(|made| change.is_made_by(made)),
         _ => false,
     }
 }
 
-/// Whether a wave of drains was part of a replacement or an upgrade of nodes. A replacement knows the sender of its
-/// drains. For an upgrade, most nodes on which jobs fail must be among the drained ones.
+/// Returns true if a wave of drains was part of a replacement or an upgrade of nodes. A replacement knows the sender of
+/// its drains. For an upgrade, most nodes on which jobs fail must be among the drained ones.
 pub(super) fn serves(wave: &Group<'_>, rollout: &Group<'_>) -> bool {
     let Some((drains, change)) = wave.operation().zip(rollout.operation()) else { return false };
     if !change.first.is_within(ROLLOUT_PAUSE, drains.last) || !drains.first.is_within(ROLLOUT_PAUSE, change.last) {
@@ -94,7 +100,7 @@ pub(super) fn serves(wave: &Group<'_>, rollout: &Group<'_>) -> bool {
         }
         _ => {
             let drained = wave.members.iter().filter(|member| member.is_node()).flat_map(|member| member.nodes());
-            let drained: HashSet<_> = drained.into_iter().collect();
+            let drained: HashSet<_> = drained.collect();
             let upgraded: HashSet<_> = rollout.leads.iter().flat_map(|lead| lead.nodes()).collect();
             2 * upgraded.intersection(&drained).count() > upgraded.len()
         }

@@ -12,13 +12,13 @@ use crate::doctor::problems::identity::short_hash;
 use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::types::terms::ProblemObject;
 
-/// The ID of a page that is named after this object.
+/// Returns the ID of a page, which is an alert that calls somebody, if it is named after this object.
 pub(crate) fn page_id(kind: ProblemObject, namespace: &str, object: &str) -> String {
     short_hash(&["page", kind.name(), namespace, object])
 }
 
 impl ProblemRecord {
-    /// The ID of a page that is named after the problem's object.
+    /// Returns the ID of a page that is named after the problem's object.
     pub(crate) fn page_id(&self) -> String {
         page_id(self.object_kind, self.namespace.as_deref().unwrap_or_default(), &self.object)
     }
@@ -34,11 +34,12 @@ impl ProblemRecord {
         short_hash(&[&self.page_id(), fault])
     }
 
-    /// Whether a job was broken already when the cause of its present symptom came, as when a drain hits a job that
-    /// crashes. Its page is then about another fault.
+    /// Returns true if a job was broken already when the cause of its present symptom came, as when a drain hits a job
+    /// that crashes. Its page is then about another fault.
     pub(crate) fn predates_cause(&self) -> bool {
-        let Some(cause) = self.cause.as_ref().filter(|_| self.object_kind == ProblemObject::Job) else { return false };
-        self.since.index < cause.operation.as_ref().map_or(cause.index, |operation| operation.first.index)
+        let Some(cause) = &self.cause else { return false };
+        self.object_kind == ProblemObject::Job
+            && self.since.index < cause.operation.as_ref().map_or(cause.index, |operation| operation.first.index)
     }
 }
 
@@ -53,9 +54,10 @@ pub(super) struct PageName {
 impl PageName {
     /// Names the page after the first problem that the incident's own fault has brought about.
     pub fn of(group: &Group<'_>) -> Self {
-        let own = group.members.iter().map(|member| member.problem).filter(|problem| !problem.predates_cause());
+        let brought_about =
+            group.members.iter().map(|member| member.problem).filter(|problem| !problem.predates_cause());
         let first = if group.founder.predates_cause() {
-            own.min_by_key(|problem| (problem.since.index, &problem.id)).unwrap_or(group.founder)
+            brought_about.min_by_key(|problem| (problem.since.index, &problem.id)).unwrap_or(group.founder)
         } else {
             group.founder
         };

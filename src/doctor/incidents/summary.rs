@@ -6,7 +6,7 @@ use super::group::{Group, majority_cause};
 use super::loss::IncidentLoss;
 use super::members::IncidentMember;
 use super::pages::PageName;
-use super::words::{ClusterProblems, IncidentWords, Story};
+use super::words::{ClusterProblems, IncidentFacts, IncidentWords};
 use super::{Incident, count_objects, incident_id, operations, prominence};
 use crate::cluster::health::Mark;
 use crate::doctor::causes::cause::ProblemCause;
@@ -22,7 +22,7 @@ pub(in crate::doctor) struct IncidentSummary {
     pub open: bool,
     pub text: String,
     pub since: Mark,
-    /// Null while it is open.
+    /// `None` while the incident is open.
     pub until: Option<Mark>,
     pub cause: Option<ProblemCause>,
     /// `None` if the incident has ended.
@@ -53,17 +53,19 @@ impl IncidentSummary {
             current
         });
         let cause = cause_of(group, if current_leads.is_empty() { &group.leads } else { &current_leads }, &current);
-        let story = Story { group, current: &current, current_leads: &current_leads, cause: cause.as_ref(), cluster };
-        let words = story.headline()?;
+        let facts =
+            IncidentFacts { group, current: &current, current_leads: &current_leads, cause: cause.as_ref(), cluster };
+        let words = facts.headline()?;
         // A snapshot has only the last entry that changed a row, so the order of entries need not be that of times.
         let bounds = problems().map(|problem| problem.since).filter(|since| since.or_earlier);
+        let last_end = problems().filter_map(|problem| problem.until).max_by_key(|until| until.index);
         Some(IncidentSummary {
             id: incident_id(group.founder),
             severity: current.iter().map(|member| member.problem.severity).min()?,
             open,
             text: words.text.clone(),
             since: Mark { index: first.since.index, ..bounds.fold(first.since, Mark::earliest) },
-            until: problems().filter_map(|problem| problem.until).max_by_key(|until| until.index).filter(|_| !open),
+            until: if open { None } else { last_end },
             cause,
             loss: IncidentLoss::of(problems()),
             words,
@@ -74,7 +76,7 @@ impl IncidentSummary {
         })
     }
 
-    /// `problems` are those of its own that are listed.
+    /// Returns the incident with those of its problems that a report lists.
     pub fn with<'p>(&'p self, mut problems: Vec<&'p Problem>) -> Incident<'p> {
         problems.sort_by_cached_key(|problem| prominence(&problem.record));
         let is_whole = problems.iter().filter(|problem| problem.open == self.open).count() == self.problems;
@@ -96,8 +98,8 @@ impl IncidentSummary {
     }
 }
 
-/// Returns the cause that most of the `leads` have. It is proven only if it explains every one of them: a wave of drains
-/// is the proven cause of its own warnings, but that proves nothing about the jobs that fail on the new nodes.
+/// Returns the cause that most of the `leads` have. It is proven only if it explains every one of them: a wave of
+/// drains is the proven cause of its own warnings, but that proves nothing about the jobs that fail on the new nodes.
 fn cause_of<'m>(
     group: &Group<'m>,
     leads: &[&'m IncidentMember<'m>],
@@ -105,26 +107,26 @@ fn cause_of<'m>(
 ) -> Option<ProblemCause> {
     let Some(key) = majority_cause(leads) else {
         // What remains of an incident without a cause can have a cause of its own.
-        return current.first().filter(|_| group.is_plain() && count_objects(current) == 1)?.origin.cloned();
+        let is_one_object = group.is_plain() && count_objects(current) == 1;
+        return if is_one_object { current.first()?.origin.cloned() } else { None };
     };
     let with_cause = |members: &[&'m IncidentMember<'m>]| {
-        let own = members.iter().filter(|member| member.cause == Some(key));
-        own.filter_map(|member| member.origin).collect::<Vec<_>>()
+        members.iter().filter(|member| member.cause == Some(key)).filter_map(|member| member.origin).collect::<Vec<_>>()
     };
     // The headline of one object is its own problem, so that problem's cause belongs under it.
     if count_objects(current) == 1
-        && let Some(own) = with_cause(current).first()
+        && let Some(cause) = with_cause(current).first()
     {
-        return Some((*own).clone());
+        return Some((*cause).clone());
     }
     let causes = with_cause(&group.members);
     // That a job names a service and exits with 1 proves nothing, whatever is proven for other users of the service.
     let is_only_dependent = |lead: &IncidentMember<'_>| {
-        lead.origin.is_some_and(|own| own.through.is_some() && !own.is_proven())
+        lead.origin.is_some_and(|cause| cause.through.is_some() && !cause.is_proven())
             && lead.problem.has_only_generic_exits()
     };
     // A job that reads the service of another follows from it, even if it lost an allocation first.
-    let is_dependent = |lead: &IncidentMember<'_>| lead.origin.is_some_and(|own| own.through.is_some());
+    let is_dependent = |lead: &IncidentMember<'_>| lead.origin.is_some_and(|cause| cause.through.is_some());
     let is_explained = |lead: &&IncidentMember<'_>| {
         (lead.explanation == Some(key) || (lead.cause == Some(key) && is_dependent(lead))) && !is_only_dependent(lead)
     };

@@ -26,11 +26,12 @@ use crate::doctor::problems::headline::fits_headline;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::types::name_list::NameList;
+use crate::doctor::types::period::SECOND;
 use crate::doctor::types::terms::ProblemObject;
 use crate::doctor::types::wording::Audience;
 
 /// All that the headline of one incident is made from.
-pub(super) struct Story<'a> {
+pub(super) struct IncidentFacts<'a> {
     pub group: &'a Group<'a>,
     /// The open problems, or all if none is open. The most prominent is first.
     pub current: &'a [&'a IncidentMember<'a>],
@@ -75,9 +76,9 @@ pub(in crate::doctor) struct IncidentWords {
     pub headline: String,
     /// For an incident of one object, this has only what the reason of its problem lacks.
     pub reason: Option<String>,
-    /// The headline begins with the cause.
+    /// True if the headline begins with the cause.
     pub names_cause: bool,
-    /// The headline counts jobs, and gives neither their cause nor their place.
+    /// True if the headline counts jobs, and gives neither their cause nor their place.
     pub only_counts_jobs: bool,
     /// What the headline adds to that of the problem which it quotes.
     pub harm_to_others: String,
@@ -85,7 +86,7 @@ pub(in crate::doctor) struct IncidentWords {
 
 /// The phrases that say what the objects of an incident have in common.
 struct SharedTraits<'a> {
-    /// `20 jobs cannot start`.
+    /// The number of objects and their state, such as `20 jobs cannot start`.
     count: String,
     place: Option<PlaceWords>,
     /// The problems whose error is quoted, if they have the same.
@@ -94,15 +95,15 @@ struct SharedTraits<'a> {
     example: Option<&'a IncidentMember<'a>>,
 }
 
-/// `only on node birch`, `every node with datacenter = west`.
+/// The words for a place, such as `only on node birch` or `every node with datacenter = west`.
 struct PlaceWords {
     whole: String,
-    /// It gives only the first of the traits that the nodes share.
+    /// This form gives only the first of the traits that the nodes share.
     short: String,
 }
 
 impl SharedTraits<'_> {
-    /// The clauses after the count, each with its separator.
+    /// Returns the clauses after the count, each with its separator.
     fn whole_details(&self) -> String {
         let place = self.place.as_ref().map(|place| &*place.whole);
         let error = shared_error(self.with_error);
@@ -110,16 +111,19 @@ impl SharedTraits<'_> {
         if !text.is_empty() {
             text.insert_str(0, ": ");
         }
-        if let Some(example) = self.example.filter(|_| error.is_none())
-            && let Some(own) = example.error()
+        if error.is_none()
+            && let Some(example) = self.example
+            && let Some(its_error) = example.error()
         {
-            text += &format!("; for {}, {}", example.problem.object_name(), own.text);
+            text += &format!("; for {}, {}", example.problem.object_name(), its_error.text);
         }
         text
     }
 }
 
-impl<'a> Story<'a> {
+impl<'a> IncidentFacts<'a> {
+    /// Chooses what the headline is about: one object, many with something in common, the cause, a provider, or the
+    /// leading problem with the harm to other jobs.
     pub fn headline(&self) -> Option<IncidentWords> {
         let first = *self.current.first()?;
         if count_objects(self.current) == 1 {
@@ -143,7 +147,7 @@ impl<'a> Story<'a> {
             return Some(self.of_many_objects(&jobs));
         }
         let others = self.current.iter().copied().filter(|job| object_of(job.problem) != object_of(lead.problem));
-        let others = AffectedJobs::of(&others.into_iter().collect::<Vec<_>>());
+        let others = AffectedJobs::of(&others.collect::<Vec<_>>());
         let noun = if lead.is_job() { "other job" } else { "job" };
         let harm_to_others = after_semicolon(others.words(|count| counted(count, noun), self.tense()).as_deref());
         let text = lead.rendered.text.clone() + &harm_to_others;
@@ -160,11 +164,12 @@ impl<'a> Story<'a> {
     /// Counts the objects of one kind that led the incident, and whose problems have all ended while it goes on.
     fn count_past(&self, kind: ProblemObject) -> usize {
         let current: BTreeSet<_> = self.current.iter().map(|member| object_of(member.problem)).collect();
-        let leads = self.group.leads.iter().map(|lead| object_of(lead.problem));
-        leads.filter(|object| object.0 == kind && !current.contains(object)).collect::<BTreeSet<_>>().len()
+        let leads = self.group.leads.iter().filter(|lead| lead.problem.object_kind == kind);
+        let past = leads.map(|lead| object_of(lead.problem)).filter(|object| !current.contains(object));
+        past.collect::<BTreeSet<_>>().len()
     }
 
-    /// `10 other jobs were affected earlier`.
+    /// Returns a clause such as `10 other jobs were affected earlier`.
     fn earlier(&self, kind: ProblemObject) -> Option<String> {
         let count = self.count_past(kind);
         let others = counted(count, &format!("other {}", noun(kind)));
@@ -181,7 +186,8 @@ impl<'a> Story<'a> {
         IncidentWords { text, quoted, headline: headline_of(first), reason, ..IncidentWords::default() }
     }
 
-    /// `autoscaler drained 20 nodes of pool compute; 12 jobs cannot be placed, and 7 have nothing running`.
+    /// Returns words such as `autoscaler drained 20 nodes of pool compute; 12 jobs cannot be placed, and 7 have nothing
+    /// running`.
     fn of_cause(&self, cause: &ProblemCause) -> IncidentWords {
         let (jobs, others): (Vec<&IncidentMember<'_>>, Vec<_>) =
             self.current.iter().partition(|member| member.is_job());
@@ -195,10 +201,10 @@ impl<'a> Story<'a> {
             return IncidentWords { text, names: harm::names(&others), ..brief };
         }
         let were_all_changed = jobs.iter().all(|job| was_changed(job));
-        let subject = |count| match cause.operation.as_ref().filter(|_| were_all_changed) {
-            Some(operation) if operation.objects == count => "all of them".to_owned(),
-            Some(_) => format!("{count} of them"),
-            None => counted(count, "job"),
+        let subject = |count| match &cause.operation {
+            Some(operation) if were_all_changed && operation.objects == count => "all of them".to_owned(),
+            Some(_) if were_all_changed => format!("{count} of them"),
+            _ => counted(count, "job"),
         };
         let harm = AffectedJobs::of(&jobs);
         let earlier = after_semicolon(self.earlier(ProblemObject::Job).as_deref());
@@ -216,8 +222,9 @@ impl<'a> Story<'a> {
         let with_error: Vec<_> = jobs.iter().copied().filter(|job| job.error().is_some()).collect();
         let of_all = if count_objects(&with_error) == count_objects(&jobs) { &*with_error } else { &[] };
         // The problems of a few jobs are listed, and each says more than their error does.
-        let reason = || harm::reason(&jobs, None, of_all, with_error.iter().copied().min_by_key(|job| job.rank));
-        let reason = (count_objects(&jobs) > harm::MAX_NAMED).then(reason).flatten();
+        let example = with_error.iter().copied().min_by_key(|job| job.rank);
+        let reason =
+            if count_objects(&jobs) > harm::MAX_NAMED { harm::reason(&jobs, None, of_all, example) } else { None };
         let clauses: Vec<_> =
             reason.into_iter().chain(unexplained_failures(&jobs)).chain(self.uncounted_harm(cause)).collect();
         brief.reason = (!clauses.is_empty()).then(|| clauses.join("; "));
@@ -251,7 +258,8 @@ impl<'a> Story<'a> {
         clauses
     }
 
-    /// `5 jobs that depend on store are crash-looping`, for a provider that has no problem, such as one that was stopped.
+    /// Returns words such as `5 jobs that depend on store are crash-looping`, for a provider that has no problem, such
+    /// as one that was stopped.
     fn of_dependants(&self, root: &str) -> IncidentWords {
         let count = count_objects(self.current);
         let harm = AffectedJobs::of(self.current).words_after(count, false, self.tense());
@@ -263,7 +271,7 @@ impl<'a> Story<'a> {
         IncidentWords { headline: text.clone(), text, names, reason, ..IncidentWords::default() }
     }
 
-    /// `22 nodes went down within 10 s (9 are still down): every node with datacenter = west`.
+    /// Returns words such as `22 nodes went down within 10 s (9 are still down): every node with datacenter = west`.
     fn of_many_objects(&self, leads: &[&'a IncidentMember<'a>]) -> IncidentWords {
         let objects: BTreeSet<_> = leads.iter().map(|lead| object_of(lead.problem)).collect();
         // A drain gives way to ineligibility, so an object can remain with another problem than the one that led.
@@ -272,13 +280,14 @@ impl<'a> Story<'a> {
             remaining.entry(object_of(member.problem)).or_insert(*member);
         }
         let remaining: Vec<_> =
-            remaining.into_iter().filter(|(key, _)| objects.contains(key)).map(|(_, one)| one).collect();
+            remaining.into_iter().filter(|(key, _)| objects.contains(key)).map(|(_, member)| member).collect();
         let is_whole = remaining.len() == objects.len();
         let (subjects, tense) = if is_whole { (&*remaining, self.tense()) } else { (leads, Tense::Past) };
-        let now = self
-            .down_now(&remaining)
-            .or_else(|| (!is_whole).then(|| still_affected(&remaining, objects.len())))
-            .unwrap_or_default();
+        let now = match self.down_now(&remaining) {
+            Some(down) => down,
+            None if is_whole => String::new(),
+            None => still_affected(&remaining, objects.len()),
+        };
         let traits = self.commonality(subjects, tense, &now);
         let jobs = AffectedJobs::of(self.current);
         let are_jobs = leads.iter().all(|lead| lead.is_job());
@@ -289,7 +298,8 @@ impl<'a> Story<'a> {
         };
         let SharedTraits { count, place, .. } = &traits;
         let text = format!("{count}{}{harm}", traits.whole_details());
-        let harm = harm + &jobs.missing_allocations().filter(|_| are_jobs).unwrap_or_default();
+        let harm = if are_jobs { harm + &jobs.missing_allocations().unwrap_or_default() } else { harm };
+        // A place that is too long for the headline goes into the reason.
         let with_place = |place: &str| Some(format!("{count}: {place}{harm}")).filter(|text| fits_headline(text));
         let (headline, place) = match place {
             Some(place) => match with_place(&place.whole) {
@@ -308,9 +318,9 @@ impl<'a> Story<'a> {
         }
     }
 
-    /// ` (5 are down now)`, for nodes that are flapping.
+    /// Returns words such as ` (5 are down now)`, for nodes that are flapping.
     fn down_now(&self, nodes: &[&IncidentMember<'_>]) -> Option<String> {
-        let down = self.current.iter().filter(|one| one.problem.open && one.is_down()).count();
+        let down = self.current.iter().filter(|member| member.problem.open && member.is_down()).count();
         let is_flapping = nodes.iter().any(|node| node.is_flapping());
         (down > 0 && is_flapping).then(|| format!(" ({down} {} down now)", harm::are(down, Tense::Present)))
     }
@@ -367,7 +377,7 @@ impl<'a> Story<'a> {
         }
     }
 
-    /// Whether all leading nodes have an open problem like `example`, and no other node has.
+    /// Returns true if all leading nodes have an open problem like `example`, and no other node has.
     fn has_every_such_problem(&self, example: &IncidentMember<'_>) -> bool {
         let check = &example.problem.check;
         let alike = self.current.iter().filter(|member| member.problem.open && member.problem.check == *check).count();
@@ -399,7 +409,7 @@ fn brief_of_cause(text: &str, only_harm: impl FnOnce() -> String) -> IncidentWor
     IncidentWords { headline, names_cause, ..IncidentWords::default() }
 }
 
-/// Whether a headline may begin with this cause, which makes it the cause in every reader's mind.
+/// Returns true if a headline may begin with this cause, which makes it the cause in every reader's mind.
 fn can_lead(cause: &ProblemCause, lead: &IncidentMember<'_>) -> bool {
     // The symptom of one updated job, or of a volume, says more than the act does.
     let is_plain_act = cause.through.is_none()
@@ -408,7 +418,7 @@ fn can_lead(cause: &ProblemCause, lead: &IncidentMember<'_>) -> bool {
     cause.is_proven() && (cause.operation.is_some() || is_plain_act)
 }
 
-/// Whether the job is one of those that an operation updated or stopped.
+/// Returns true if the job is one of those that an operation updated or stopped.
 fn was_changed(job: &IncidentMember<'_>) -> bool {
     let Some((operation, act)) = job.operation.zip(job.problem.cause.as_ref().and_then(|cause| cause.act.as_ref()))
     else {
@@ -418,11 +428,11 @@ fn was_changed(job: &IncidentMember<'_>) -> bool {
         && matches!(&act.object, ChangedObject::Job(key) if job_name(key) == job.problem.object_name())
 }
 
-/// `20 jobs cannot start`.
+/// Returns words such as `20 jobs cannot start`.
 fn several(members: &[&IncidentMember<'_>], tense: Tense) -> String {
     let count = count_objects(members);
     let objects = counted_objects(members);
-    let flapping: Vec<_> = members.iter().copied().filter(|one| one.is_flapping()).collect();
+    let flapping: Vec<_> = members.iter().copied().filter(|member| member.is_flapping()).collect();
     match count_objects(&flapping) {
         flapping if (1..count).contains(&flapping) && members.iter().all(|member| member.is_silence()) => {
             format!("{objects} went down, {flapping} of them again and again")
@@ -431,7 +441,8 @@ fn several(members: &[&IncidentMember<'_>], tense: Tense) -> String {
     }
 }
 
-/// ` (9 are still down)`, or ` (20 still fail, and 10 no longer do)`. `all` counts the objects that were ever affected.
+/// Returns words such as ` (9 are still down)` or ` (20 still fail, and 10 no longer do)`. `all` counts the objects
+/// that were ever affected.
 fn still_affected(remaining: &[&IncidentMember<'_>], all: usize) -> String {
     let state = match remaining.len() {
         0 => return " (none is still affected)".to_owned(),
@@ -455,15 +466,15 @@ fn sudden_loss(members: &[&IncidentMember<'_>]) -> String {
     }
 }
 
-/// ` within 10 s`, or nothing if these moments are far apart or have no times.
+/// Returns words such as ` within 10 s`, or nothing if these moments are far apart or have no times.
 fn within(moments: impl Iterator<Item = Mark>) -> String {
-    const SECOND: i64 = 1_000_000_000;
-    let Some(moments) = moments.map(|at| at.time.map(|_| at)).collect::<Option<Vec<_>>>() else { return String::new() };
-    let ends = moments.iter().min_by_key(|at| at.time).zip(moments.iter().max_by_key(|at| at.time));
-    match ends.filter(|(first, last)| last.is_within(SUDDEN_LOSS, **first)).and_then(|(first, last)| last.since(*first))
-    {
-        None => String::new(),
+    let moments: Vec<_> = moments.collect();
+    // A moment without a time sorts first, and is within no limit.
+    let Some(&first) = moments.iter().min_by_key(|at| at.time) else { return String::new() };
+    let last = moments.iter().copied().max_by_key(|at| at.time).unwrap_or(first);
+    match last.since(first) {
         Some(..=SECOND) => " within a second".to_owned(),
-        Some(nanos) => format!(" within {}", time_bound(nanos)),
+        Some(nanos) if last.is_within(SUDDEN_LOSS, first) => format!(" within {}", time_bound(nanos)),
+        _ => String::new(),
     }
 }

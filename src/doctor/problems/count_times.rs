@@ -1,5 +1,8 @@
-//! For how long a problem has had the count in its headline. Readers take the problem's period for that time, so a
-//! count that has held for less says so.
+//! For how long a problem has had the count of working allocations in its headline. Readers take the problem's period
+//! for that time, so a count that has held for less says so.
+//!
+//! A *measure* has the lowest count of a job or a group during the problem, and the time at each count. It is *partial*
+//! if the evidence lacks some of that time.
 
 use super::problem::Problem;
 use super::record::ProblemRecord;
@@ -11,7 +14,8 @@ use crate::doctor::checks::CheckFamily;
 use crate::doctor::types::period::{Length, Period, SECOND};
 use crate::doctor::types::wording::Wording;
 
-/// A start that fails at once becomes a problem some seconds after the job began to lack the allocation.
+/// Returns true if the difference is more than the seconds between a job's first lack of an allocation and the failure
+/// that makes a problem of it.
 fn is_clearly_shorter(nanos: i64, than: i64) -> bool {
     than.saturating_sub(nanos) / SECOND > FIRST_ATTEMPT.as_secs()
 }
@@ -50,7 +54,7 @@ impl Problem {
     }
 
     /// Returns `since 12:32:31` or `for 12 s`, if the count has held for only a part of the problem.
-    pub(super) fn own_time_at(&self, working_count: &WorkingCount, wording: Wording) -> Option<String> {
+    pub(super) fn time_of_count(&self, working_count: &WorkingCount, wording: Wording) -> Option<String> {
         let measure = self.lowest(working_count.group.as_deref())?;
         let is_lowest = measure.capacity.is_same_count(working_count.capacity());
         if !self.open {
@@ -87,8 +91,8 @@ impl Problem {
         Some(format!("for {length}"))
     }
 
-    /// Returns true if the timeline may have counted an allocation that did no work, so that its times are lower bounds.
-    /// It counts a task between two crashes, and the tasks of a dead node until Nomad calls that node down.
+    /// Returns true if the timeline may have counted an allocation that did no work, so that its times are lower
+    /// bounds. It counts a task between two crashes, and the tasks of a dead node until Nomad calls that node down.
     fn may_overcount(&self) -> bool {
         self.stage_facts().any(|stage| stage.symptom.check().info().hides_downtime)
     }
@@ -136,7 +140,8 @@ impl Problem {
             .then(|| format!("; group {name} was down for {downtime}"))
     }
 
-    /// A problem that has ended is known by its worst moment, which must not stand for the time that is unknown.
+    /// Returns a clause for the time in which the job's state was unknown. A problem that has ended is known by its
+    /// worst moment, which must not stand for that time.
     pub(super) fn unknown_time(&self, working_count: &WorkingCount) -> Option<String> {
         let times = self.lowest(working_count.group.as_deref()).or(self.lowest(None))?.times_by(self.until?)?;
         let whole = self.nanos()?;

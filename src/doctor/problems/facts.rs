@@ -1,4 +1,5 @@
-//! The facts of a problem, and the sentences that are made from them. Ledgers store the facts.
+//! The facts of a problem, and the sentences that are made from them. Ledgers store the facts. A *stage* is one symptom
+//! of a problem, and only an outage can have several.
 
 use std::sync::Arc;
 
@@ -25,12 +26,12 @@ use crate::types::Index;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ProblemFacts {
-    /// `web`, `node birch`.
+    /// The words for the object in a sentence, such as `web` or `node birch`.
     pub(crate) subject: String,
-    /// The symptoms are those of a job's own allocations.
+    /// True if the symptoms are those of a job's own allocations.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_outage: bool,
-    /// In the order in which they first appeared.
+    /// The symptoms, in the order in which they first appeared.
     pub(crate) stages: Vec<StageFacts>,
     /// The positions of the stages that the sentence describes, the most informative first.
     pub(crate) described: Vec<usize>,
@@ -40,9 +41,10 @@ pub(crate) struct ProblemFacts {
     /// How much of the job runs, or ran at its worst.
     #[serde(rename = "supply", default, skip_serializing_if = "Option::is_none")]
     pub(crate) working_count: Option<WorkingCount>,
+    /// The other runs or instances that share the problem.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) others: Option<OtherTargets>,
-    /// Garbage collection has removed the allocations that showed the symptom.
+    /// True if garbage collection has removed the allocations that showed the symptom.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_collected: bool,
     /// The check under which an older release recorded the problem, if one did.
@@ -110,16 +112,16 @@ impl ProblemFacts {
         self.described.iter().filter_map(|position| self.stages.get(*position))
     }
 
-    /// True if the problem is still open, although its symptoms have ended.
+    /// Returns true if the problem is still open, although its symptoms have ended.
     pub(crate) fn is_recovering(&self, is_open: bool) -> bool {
         is_open && self.described_stages().all(|stage| stage.until.is_some())
     }
 
     /// Returns true if any stage has the act as a suspect.
     pub(super) fn suspects(&self, act: &KnownAct) -> bool {
-        self.stages
-            .iter()
-            .any(|stage| stage.explanation.candidates().iter().any(|one| one.is_suspect() && one.act.is_same(act)))
+        self.stages.iter().any(|stage| {
+            stage.explanation.candidates().iter().any(|candidate| candidate.is_suspect() && candidate.act.is_same(act))
+        })
     }
 
     pub(super) fn next_attempt(&self) -> Option<Timestamp> {
@@ -128,8 +130,10 @@ impl ProblemFacts {
     }
 
     fn scope_words(&self, stage: &StageFacts, audience: Audience) -> String {
-        let scope = stage.symptom.scope().filter(|_| !self.is_collected);
-        scope.map(|scope| scope.words(stage.wording(audience))).unwrap_or_default()
+        match stage.symptom.scope() {
+            Some(scope) if !self.is_collected => scope.words(stage.wording(audience)),
+            _ => String::new(),
+        }
     }
 
     pub(super) fn stage_words(&self, stage: &StageFacts, audience: Audience) -> String {
@@ -147,13 +151,15 @@ impl ProblemFacts {
         text
     }
 
-    /// `is crash-looping: task main ended with exit code 3, 4 restarts; it has a failed deployment …`.
+    /// Returns words such as `is crash-looping: task main ended with exit code 3, 4 restarts; it has a failed
+    /// deployment …`.
     pub(crate) fn symptoms(&self, audience: Audience) -> String {
         let first = self.described_stages().next().map(|stage| self.stage_words(stage, audience));
         self.with_further_symptoms(first.unwrap_or_default(), audience)
     }
 
-    /// The symptoms without the state of the first, which a headline gives. It is empty if there is nothing else.
+    /// Returns the symptoms without the state of the first, which a headline gives. It is empty if there is nothing
+    /// else.
     pub(crate) fn details(&self, audience: Audience) -> String {
         let first = self.described_stages().next().and_then(|stage| {
             Some(stage.symptom.phrase(stage.wording(audience)).reason? + &self.scope_words(stage, audience))
@@ -166,7 +172,7 @@ impl ProblemFacts {
     pub(crate) fn words_beside_reason(&self, failure: &FailedTaskFacts, today: Option<Timestamp>) -> String {
         let mut quoted = self.described_stages().filter_map(|stage| stage.symptom.failure());
         let mut failure = failure.clone();
-        if quoted.find(|own| own.issue.message().is_some()) == Some(&failure)
+        if quoted.find(|quoted| quoted.issue.message().is_some()) == Some(&failure)
             && let TaskIssue::Killed { message } | TaskIssue::NotStarted { message, .. } = &mut failure.issue
         {
             *message = None;
@@ -174,7 +180,7 @@ impl ProblemFacts {
         Wording { tense: Tense::Past, audience: Audience::Person { today, cites_entries: true } }.failure(&failure)
     }
 
-    /// The remark that follows the name of a run if other runs had the symptom before it.
+    /// Returns the remark that follows the name of a run if other runs had the symptom before it.
     pub(crate) fn own_start(&self, audience: Audience) -> String {
         match self.others.as_ref().and_then(|others| others.own_start) {
             Some(start) if audience.cites_entries() => format!(" (since entry {start}, and other runs before it)"),
@@ -183,7 +189,7 @@ impl ProblemFacts {
         }
     }
 
-    /// `0 of 2 running`, or `at worst 0 of 2 running`.
+    /// Returns words such as `0 of 2 running` or `at worst 0 of 2 running`.
     pub(crate) fn count(&self, is_open: bool) -> Option<String> {
         Some(match self.working_count.as_ref()? {
             working_count if is_open => working_count.words(Tense::Present),
@@ -192,7 +198,7 @@ impl ProblemFacts {
         })
     }
 
-    /// The clauses that end the sentence, such as `; the same goes for 8 other runs`.
+    /// Returns the clauses that end the sentence, such as `; the same goes for 8 other runs`.
     pub(crate) fn remarks(&self, is_open: bool) -> String {
         let mut text = String::new();
         if let Some(WorkingCount { running, most_wanted: Some(wanted), .. }) = &self.working_count {
@@ -210,7 +216,7 @@ impl ProblemFacts {
         text
     }
 
-    /// The rest of the sentence that begins with the subject.
+    /// Returns the rest of the sentence that begins with the subject.
     pub(crate) fn predicate(&self, is_open: bool, audience: Audience) -> String {
         let recovery = if self.is_recovering(is_open) { format!(" {}: it", Self::RECOVERING) } else { String::new() };
         let count = self.count(is_open).map(|count| format!("; {count}")).unwrap_or_default();
@@ -219,7 +225,7 @@ impl ProblemFacts {
 }
 
 impl ProblemRecord {
-    /// The facts of each stage. A wrong count has none, and neither has a problem that an older release stored.
+    /// Returns the facts of each stage. A wrong count has none, and neither has a problem that an older release stored.
     pub(crate) fn stage_facts(&self) -> impl Iterator<Item = &StageFacts> {
         self.links.facts.as_ref().map(|facts| facts.stages.iter()).unwrap_or_default()
     }
@@ -243,11 +249,13 @@ impl ProblemRecord {
     /// Returns true if this is the problem of a run that was retried until its parent's problem took over its failure.
     pub(crate) fn is_continued_by(&self, parent: &ProblemRecord) -> bool {
         let Some(until) = self.until else { return false };
-        let [own, of_parent] = [self, parent].map(|one| one.stage_facts().find_map(|stage| stage.symptom.failure()));
+        let [of_run, of_parent] =
+            [self, parent].map(|problem| problem.stage_facts().find_map(|stage| stage.symptom.failure()));
         let errors = self.links.clues.error.as_ref().zip(parent.links.clues.error.as_ref());
+        let has_same_error = errors.is_some_and(|(error, other)| error.pattern == other.pattern);
         self.check != parent.check
-            && own.is_some()
-            && (own == of_parent || errors.is_some_and(|(own, of_parent)| own.pattern == of_parent.pattern))
+            && of_run.is_some()
+            && (of_run == of_parent || has_same_error)
             && (parent.since.index <= self.since.index || parent.since.is_within(FIRST_ATTEMPT, self.since))
             && parent.until.is_none_or(|end| until.index <= end.index)
     }

@@ -3,7 +3,8 @@
 use super::record::ProblemRecord;
 use crate::cluster::health::timeline::{ServiceState, WorkingCount};
 
-/// The harm is that of now for an open problem, and that of its worst moment for one that has ended. The worst is first.
+/// The harm is that of now for an open problem, and that of its worst moment for one that has ended. The worst is
+/// first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum JobHarm {
     Down,
@@ -21,6 +22,7 @@ impl ProblemRecord {
 
     pub(crate) fn harm(&self) -> JobHarm {
         let Some(working_count) = self.working_count() else {
+            // The problem has no count if its job lacks nothing now, or has no number of allocations to keep up.
             return if self.is_outage() && self.fits_no_node() {
                 JobHarm::Down
             } else if self.links.lowest.is_some() {

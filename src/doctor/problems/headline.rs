@@ -14,7 +14,7 @@ use crate::doctor::checks::support::failures::FailureScope;
 use crate::doctor::types::excerpt::excerpt;
 use crate::doctor::types::wording::{Audience, Wording};
 
-/// In characters, without the sign of its severity.
+/// The longest headline in characters, without the sign of its severity.
 pub(crate) const LONGEST_HEADLINE: usize = 118;
 /// A sentence of this many characters fits one line of a narrow terminal, so it needs no second line for its reason.
 const SHORT_SENTENCE: usize = 78;
@@ -23,15 +23,16 @@ const SHORT_SENTENCE: usize = 78;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ViewHeadline {
-    /// `shop/cart`. If a headline does not begin with one object, this is its whole first clause.
+    /// The object, such as `shop/cart`. If a headline does not begin with one object, this is its whole first clause.
     pub subject: String,
-    /// `is down`.
+    /// What is wrong, such as `is down`.
     pub state: Option<String>,
-    /// `0 of 2 running`.
+    /// How much works, such as `0 of 2 running`.
     pub count: Option<String>,
-    /// `7 min`: the length of the outage, if the job has had that count throughout.
+    /// The length of the outage, such as `7 min`, if the job has had that count throughout.
     pub lasted: Option<String>,
-    /// `since 12:32:31` or `for 12 s`: the time of the count, if the job has had it for only a part of the outage.
+    /// The time of the count, such as `since 12:32:31` or `for 12 s`, if the job has had it for only a part of the
+    /// outage.
     pub(crate) time_of_count: Option<String>,
     /// Further clauses, each with its separator: `; 3 other jobs are affected`.
     pub harm: String,
@@ -42,11 +43,11 @@ impl ViewHeadline {
         ViewHeadline { subject, ..ViewHeadline::default() }
     }
 
-    /// The words that follow the subject, with the space before them.
+    /// Returns the words that follow the subject, with the space before them.
     pub fn predicate(&self) -> String {
         let parts = [(" ", &self.state), (": ", &self.count), (" for ", &self.lasted), (" ", &self.time_of_count)];
         let parts = parts.into_iter().filter_map(|(before, part)| Some(format!("{before}{}", part.as_ref()?)));
-        parts.into_iter().collect::<String>() + &self.harm
+        parts.collect::<String>() + &self.harm
     }
 }
 
@@ -60,7 +61,7 @@ impl fmt::Display for ViewHeadline {
 #[derive(Clone, Debug)]
 pub(crate) struct Account {
     pub headline: ViewHeadline,
-    /// It has no full stop. `None` if the headline says it all.
+    /// A sentence without its full stop. `None` if the headline says it all.
     pub reason: Option<String>,
 }
 
@@ -89,6 +90,8 @@ impl Problem {
         if self.open { Tense::Present } else { Tense::Past }
     }
 
+    /// An outage gets a headline about the state of its job, with the symptoms as the reason. Any other problem has its
+    /// leading symptom in the headline, or its whole sentence if that is short.
     fn account_of_facts(&self, facts: &ProblemFacts, audience: Audience) -> Account {
         let subject = &facts.subject;
         let mut headline = ViewHeadline::of_clause(subject.clone());
@@ -103,18 +106,18 @@ impl Problem {
         if shortfall.is_some_and(|working_count| self.is_between_crashes(working_count)) {
             count = None;
         } else if let Some(working_count) = shortfall {
-            let own_time = self.own_time_at(working_count, Wording { tense: self.tense(), audience });
+            let time_of_count = self.time_of_count(working_count, Wording { tense: self.tense(), audience });
             if !self.was_mostly_whole() {
                 let unknown_time = self.unknown_time(working_count);
                 headline.state = Some(self.state_of_job(facts, working_count));
                 headline.count = count;
                 headline.lasted = self.unbroken_time_at(working_count);
-                headline.time_of_count = if unknown_time.is_none() { own_time } else { None };
+                headline.time_of_count = if unknown_time.is_none() { time_of_count } else { None };
                 let longer_time = self.longer_downtime(working_count).or_else(|| self.longer_shortfall(working_count));
                 headline.harm = remarks + &unknown_time.unwrap_or_default() + &longer_time.unwrap_or_default();
                 return Account { headline, reason: Some(sentence) };
             }
-            count = Some(count.into_iter().chain(own_time).collect::<Vec<_>>().join(" "));
+            count = Some(count.into_iter().chain(time_of_count).collect::<Vec<_>>().join(" "));
         }
         let has_count = count.is_some();
         let worst = if has_count || is_recovering { String::new() } else { self.worst_count().unwrap_or_default() };
@@ -142,7 +145,8 @@ impl Problem {
         Account { headline: ViewHeadline { state: Some(state), harm, ..headline }, reason }
     }
 
-    /// The count between two crashes says little, so the headline of a crash loop then says how bad it has been.
+    /// Returns a clause for the lowest count of an open problem. The count between two crashes says little, so the
+    /// headline of a crash loop then says how bad it has been.
     fn worst_count(&self) -> Option<String> {
         let lowest = self.shortfall.filter(|lowest| self.open && lowest.working < lowest.wanted)?;
         let bound = if lowest.partial && lowest.working > 0 { "at times only" } else { "at worst" };
@@ -178,13 +182,13 @@ impl Problem {
         Account { headline, reason: Some(self.with_excerpt(&self.text)) }
     }
 
-    /// What is known of a problem without the facts of its symptom.
+    /// Returns what is known of a problem without the facts of its symptom.
     fn state_of_check(&self) -> String {
         let what = if self.outage { "an outage" } else { "a problem" };
         format!("{} {what} ({})", self.tense().has(), self.check.replace('_', " "))
     }
 
-    /// Older releases stored a problem's error beside the sentence that quotes it.
+    /// Shortens the error in the sentence of an older release, which stored that error beside it.
     fn with_excerpt(&self, sentence: &str) -> String {
         match &self.links.clues.error {
             Some(error) => sentence.replace(&error.text, &excerpt(&error.text)),

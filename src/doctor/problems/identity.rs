@@ -37,7 +37,7 @@ pub(crate) enum ProblemTopic {
 }
 
 impl ProblemRecord {
-    /// Whether the problem is about a job's own allocations.
+    /// Returns true if the problem is about a job's own allocations.
     pub(crate) fn is_outage(&self) -> bool {
         match &self.links.facts {
             Some(facts) => facts.is_outage,
@@ -52,17 +52,17 @@ impl ProblemRecord {
         if self.is_outage() { OUTAGE } else { self.check.name() }
     }
 
-    /// The namespace and the name under which the problem is listed.
+    /// Returns the namespace and the name under which the problem is listed.
     pub(crate) fn object_key(&self) -> JobKey {
         JobKey::new(self.namespace.as_deref().unwrap_or_default(), &*self.object)
     }
 
-    /// Whether the problem has, or has had, the symptom of this check.
+    /// Returns true if the problem has, or has had, the symptom of this check.
     fn has_stage(&self, check: CheckId) -> bool {
         self.stage_facts().any(|stage| stage.symptom.check() == check)
     }
 
-    /// The checks that an older ledger can have for a problem with this topic.
+    /// Returns the checks under which an older ledger can have stored a problem with this topic.
     pub(crate) fn checks_of_topic(&self) -> Vec<&str> {
         let is_of_outage = |check: &&CheckId| check.info().role.is_about_allocations() || self.has_stage(**check);
         let of_outages = CheckId::ALL.iter().filter(is_of_outage);
@@ -73,12 +73,13 @@ impl ProblemRecord {
         ProblemKey { topic: self.topic().to_owned(), namespace: self.namespace.clone(), object: self.object.clone() }
     }
 
-    /// The entry at which the problem was known to have ended. That is after its end if its tasks had to run steadily.
+    /// Returns the entry at which the problem was known to have ended. That is after its end if its tasks had to run
+    /// steadily.
     pub(crate) fn closed(&self) -> Option<Index> {
         self.until.map(|until| self.links.closed.unwrap_or(until.index))
     }
 
-    /// The ID follows from the start, so it is the same on every server that shows the start.
+    /// Returns the ID that follows from the problem's start. It is the same on every server that shows that start.
     pub(crate) fn own_id(&self) -> String {
         let topic = match self.check.name() {
             _ if self.links.facts.is_some() => self.topic(),
@@ -97,7 +98,8 @@ impl ProblemRecord {
         self
     }
 
-    /// In a gap, a problem can have ended and come back for another reason. A restore brings back only what was before.
+    /// Returns true if the cause came after this entry. A problem can then have ended and come back for another reason.
+    /// A restore does not count, because it brings back only what was there before.
     pub(crate) fn has_cause_after(&self, entry: Index) -> bool {
         self.cause.as_ref().is_some_and(|cause| cause.index > entry && !cause.is_restore() && !cause.may_be_older())
     }
@@ -130,7 +132,7 @@ impl ProblemRecord {
         };
         let chosen = handover.choose();
         let cause = chosen.cause().cloned();
-        let outside_log = later.outside_log.filter(|_| cause.is_none());
+        let outside_log = if cause.is_none() { later.outside_log } else { None };
         let mut problem = ProblemRecord { since: self.since, cause, outside_log, id: self.id.clone(), ..later.clone() };
         problem.links.lowest = JobMeasure::continued(self.links.lowest.as_ref(), later.links.lowest.clone());
         // The next handover needs the candidates behind a cause that this replay could not see.
@@ -153,7 +155,7 @@ impl ProblemCause {
 
 /// Gives each problem an ID of its own. Of several descriptions of one problem, the last stands for all.
 pub(crate) fn assign_ids(problems: &mut Vec<ProblemRecord>) {
-    drop_stored_preludes(problems);
+    drop_stored_first_failures(problems);
     for problem in problems.iter_mut().filter(|problem| problem.id.is_empty()) {
         problem.id = problem.own_id();
     }
@@ -166,16 +168,18 @@ pub(crate) fn assign_ids(problems: &mut Vec<ProblemRecord>) {
         )
     });
     let mut taken = HashSet::new();
-    problems.retain_mut(|problem| {
+    for mut problem in std::mem::take(problems) {
         if problem.open && taken.contains(&problem.id) {
             problem.id = short_hash(&[&problem.id, problem.check.name()]);
         }
-        taken.insert(problem.id.clone())
-    });
+        if taken.insert(problem.id.clone()) {
+            problems.push(problem);
+        }
+    }
 }
 
 /// Ledgers before schema 11 store the first failure of a crash loop as a problem of its own, which was never listed.
-fn drop_stored_preludes(problems: &mut Vec<ProblemRecord>) {
+fn drop_stored_first_failures(problems: &mut Vec<ProblemRecord>) {
     let is_vague = |problem: &ProblemRecord| problem.check.info().is_some_and(|check| check.is_vague);
     let mut starts: HashMap<JobKey, BTreeSet<Index>> = HashMap::new();
     for problem in problems.iter().filter(|problem| !is_vague(problem)) {
@@ -189,7 +193,7 @@ fn drop_stored_preludes(problems: &mut Vec<ProblemRecord>) {
     });
 }
 
-/// Twelve hexadecimal digits.
+/// Returns a hash of twelve hexadecimal digits.
 pub(crate) fn short_hash(parts: &[&str]) -> String {
     Sha256::digest(parts.join("\0")).iter().take(6).map(|byte| format!("{byte:02x}")).collect()
 }

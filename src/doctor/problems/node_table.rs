@@ -21,10 +21,11 @@ pub struct NodeTable {
     sets: Vec<NodeSet>,
 }
 
+/// Nodes that fail to meet the same needs.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 struct NodeSet {
     nodes: Vec<String>,
-    /// `None` if that is unknown.
+    /// True if the group fits these nodes. It is `None` if that is unknown.
     fits: Option<bool>,
     unmet: Vec<TableEntry>,
     /// The needs that could not be judged.
@@ -65,18 +66,18 @@ impl NodeTable {
     pub fn rows(&self) -> Vec<NodeTableRow> {
         let mut rows = Vec::new();
         for set in &self.sets {
-            let mut nodes = first_of(&set.nodes, SHOWN_NAMES);
-            let mut add = |need: String, has: &str| {
-                rows.push(NodeTableRow { nodes: std::mem::take(&mut nodes), need, has: has.to_owned() });
-            };
-            for TableEntry { reason, free } in &set.unmet {
-                add(reason.need.label(), &reason.cell(*free));
+            let first_row = rows.len();
+            let row = |need: String, has: &str| NodeTableRow { nodes: String::new(), need, has: has.to_owned() };
+            rows.extend(set.unmet.iter().map(|entry| row(entry.reason.need.label(), &entry.reason.cell(entry.free))));
+            rows.extend(set.unknown.iter().map(|need| row(need.label(), "unknown")));
+            if rows.len() == first_row {
+                rows.push(row(
+                    "none found".to_owned(),
+                    if set.fits.is_some() { "all that was compared" } else { "unknown" },
+                ));
             }
-            for need in &set.unknown {
-                add(need.label(), "unknown");
-            }
-            if set.unmet.is_empty() && set.unknown.is_empty() {
-                add("none found".to_owned(), if set.fits.is_some() { "all that was compared" } else { "unknown" });
+            if let Some(row) = rows.get_mut(first_row) {
+                row.nodes = first_of(&set.nodes, SHOWN_NAMES);
             }
         }
         rows

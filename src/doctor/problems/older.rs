@@ -26,12 +26,13 @@ impl ProblemFacts {
         let check = problem.check.id()?;
         let namespace = problem.namespace.as_deref().unwrap_or_default();
         let child = problem.evidence.jobs.first().map(|child| job_name(&JobKey::new(namespace, &**child)));
-        let own = match problem.object_kind {
+        let listed_as = match problem.object_kind {
             ProblemObject::Node => format!("node {}", problem.object),
             ProblemObject::Servers => "the servers".to_owned(),
             _ => problem.object_name(),
         };
-        let subject = child.filter(|child| problem.sentence.starts_with(child)).unwrap_or(own);
+        // The sentence about a single run begins with that run, and not with its parent.
+        let subject = child.filter(|child| problem.sentence.starts_with(child)).unwrap_or(listed_as);
         let predicate = problem.sentence.strip_prefix(&subject).unwrap_or(&problem.sentence).trim_start();
         let words = MOMENTARY.as_ref().map_or(predicate.into(), |pattern| pattern.replace(predicate, "")).into_owned();
         let stage = StageFacts {

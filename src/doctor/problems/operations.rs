@@ -1,4 +1,5 @@
-//! Tells each problem how large the operation of its cause has become.
+//! Tells each problem how large the operation of its cause has become. An *operation* is a series of acts with one
+//! purpose, such as the same change to many jobs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,6 +19,7 @@ const MAX_OPERATIONS: usize = 50;
 /// A problem that ended early knows only the first part of an operation, or not that its act was part of one.
 pub fn complete_operations(problems: &mut [ProblemRecord]) {
     let mut largest = HashMap::<Index, Arc<Operation>>::default();
+    // These maps have the operation of each act, and one update of a job for each operation.
     let mut of_act = HashMap::default();
     let mut updates = BTreeMap::<Index, ProblemCause>::new();
     for cause in problems.iter().flat_map(ProblemRecord::stage_facts).filter_map(StageFacts::cause) {
@@ -49,7 +51,7 @@ pub fn complete_operations(problems: &mut [ProblemRecord]) {
     }
 }
 
-/// Two people can give two jobs the same bad image.
+/// Returns true if both updates gave a field the same value, as when two jobs get the same bad image.
 pub fn has_common_change(a: &ProblemCause, b: &ProblemCause) -> bool {
     let new_values = |cause: &'_ ProblemCause| {
         let value = |change: &JobChange| match change {

@@ -38,7 +38,7 @@ pub enum OutputOrigin {
 /// In all lines, the secrets that could be recognised are hidden, and control characters are escaped.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct QuotedOutput {
-    /// The short ID.
+    /// The short ID of the allocation.
     pub allocation: String,
     pub origin: OutputOrigin,
     /// The name of the task or of the check.
@@ -69,23 +69,47 @@ pub struct RolledBackOutput {
 
 /// Shortens quotations to `most` lines in all. A line that several of them have counts once.
 pub(crate) fn keep_best_lines(quotes: Vec<&mut QuotedOutput>, most: usize) {
-    let mut best = Vec::new();
+    let mut candidates = Vec::new();
     for (position, quote) in quotes.iter().enumerate() {
         // The last lines of a task without an error, such as a sidecar, give way to the errors of the others.
         let has_error = quotes.iter().any(|other| other.has_reason && other.name == quote.name);
         let penalty = if has_error || quote.origin == OutputOrigin::Check { 0 } else { 2 };
-        let lines = quote.ranks.iter().zip(&quote.excerpt).enumerate();
-        best.extend(lines.map(|(at, (rank, line))| ((rank + penalty, !has_error), (position, at), shape_of(line))));
+        for (line, (rank, text)) in quote.ranks.iter().zip(&quote.excerpt).enumerate() {
+            candidates.push(RankedLine {
+                rank: rank + penalty,
+                lacks_error: !has_error,
+                quote: position,
+                line,
+                shape: shape_of(text),
+            });
+        }
     }
-    best.sort();
-    let mut owners = HashMap::default();
-    best.retain(|(_, (position, _), shape)| owners.entry(shape.clone()).or_insert(*position) == position);
-    best.truncate(most);
+    candidates.sort();
+    let mut first_quotes = HashMap::default();
+    let mut best = Vec::new();
+    for candidate in candidates {
+        let first_quote = *first_quotes.entry(candidate.shape.clone()).or_insert(candidate.quote);
+        if first_quote == candidate.quote && best.len() < most {
+            best.push(candidate);
+        }
+    }
     for (position, quote) in quotes.into_iter().enumerate() {
         let lines = quote.excerpt.drain(..).zip(quote.ranks.drain(..)).enumerate();
-        let kept = lines.filter(|(at, _)| best.iter().any(|(_, place, _)| *place == (position, *at)));
+        let kept = lines.filter(|(line, _)| best.iter().any(|kept| kept.quote == position && kept.line == *line));
         (quote.excerpt, quote.ranks) = kept.map(|(_, line)| line).unzip();
     }
+}
+
+/// One line of one quotation. The best line sorts first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct RankedLine {
+    rank: usize,
+    lacks_error: bool,
+    /// The position of the quotation, and that of the line in it.
+    quote: usize,
+    line: usize,
+    /// The text without what varies between two lines that say the same.
+    shape: String,
 }
 
 impl QuotedOutput {
@@ -103,7 +127,7 @@ impl QuotedOutput {
         self.ranks.contains(&0)
     }
 
-    /// `stderr of task app`.
+    /// Returns words such as `stderr of task app`.
     pub fn label(&self) -> String {
         match self.origin {
             OutputOrigin::Stderr => format!("stderr of task {}", self.name),
@@ -123,6 +147,6 @@ impl Problem {
     }
 
     pub(crate) fn output_source(&self) -> Option<&OutputSource> {
-        self.links.output_source.as_deref().filter(|_| self.open)
+        if self.open { self.record.links.output_source.as_deref() } else { None }
     }
 }

@@ -47,9 +47,10 @@ pub struct Problem {
     /// `None` while the problem is open, and if the evidence does not show how it ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ending: Option<Box<ProblemEnding>>,
-    /// How long it lasted, or has lasted by the end of the log.
+    /// How long the problem lasted, or has lasted by the end of the log.
     pub seconds: Option<i64>,
-    /// A group of a service or a system job has no allocation that runs steadily, and none whose health is unknown.
+    /// True if a group of a service or a system job has no allocation that runs steadily, and none whose health is
+    /// unknown.
     pub outage: bool,
     /// One sentence that names the object.
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -63,14 +64,16 @@ pub struct Problem {
     pub output: Vec<QuotedOutput>,
     /// The cause of the leading symptom, or a suspect; `None` if neither is known.
     pub cause: Option<ProblemCause>,
-    /// The evidence shows that the job had never worked when it had this problem.
+    /// True if the evidence shows that the job had never worked when it had this problem.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub never_worked: bool,
     /// The system that the error names, if no act explains the error.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outside_log: Option<ExternalSystem>,
+    /// An act that only made the job start again, and so brought the fault to light.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) exposed_by: Option<Exposure>,
+    /// How much of an exhausted resource is free, and which jobs hold it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) room: Option<Box<FreeRoom>>,
     /// For each group that cannot be placed, the unmet needs of the nearest nodes.
@@ -80,9 +83,10 @@ pub struct Problem {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub node_tables: Vec<NodeTable>,
+    /// The setting of the job that explains what Nomad does about the problem.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) setting: Option<Box<WordedSetting>>,
-    /// A command to type.
+    /// A command that shows more about the problem.
     pub next: String,
     /// The Nomad command that repairs an open problem, if the evidence supports one.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -105,8 +109,8 @@ pub struct Problem {
     /// Set for an outage of a service or a system job, unless the log has no times or an older release recorded it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) availability: Option<ProblemAvailability>,
-    /// It stays the same when the wording, the severity or the check changes. A [`DoctorReport`](crate::doctor::DoctorReport)
-    /// sets it for a problem that has none.
+    /// The ID stays the same when the wording, the severity or the check changes. A
+    /// [`DoctorReport`](crate::doctor::DoctorReport) sets it for a problem that has none.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub id: String,
     /// The ID of its incident. Only the problems of a report have one.
@@ -147,7 +151,7 @@ pub struct ProblemShortfall {
     pub(crate) unknown: i64,
     /// How long so few worked in all; `None` if the log has no times.
     pub seconds: Option<i64>,
-    /// The evidence does not show the whole outage, so it may have been worse or longer.
+    /// True if the evidence does not show the whole outage, so that it may have been worse or longer.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub partial: bool,
 }
@@ -168,12 +172,12 @@ impl Problem {
         self.open && self.severity == ProblemSeverity::Error
     }
 
-    /// `prod/web`, `web` in the default namespace, or the name of a node.
+    /// Returns a name such as `prod/web`, `web` in the default namespace, or the name of a node.
     pub fn object_name(&self) -> String {
         object_name(self.namespace.as_deref(), &self.object)
     }
 
-    /// `8 s`, `12 min`.
+    /// Returns `seconds` in words, such as `8 s` or `12 min`.
     pub fn duration(&self) -> Option<String> {
         Some(time_span(self.seconds?.saturating_mul(SECOND)))
     }

@@ -1,4 +1,5 @@
-//! The candidates of a problem as outputs have them: each act, and why it was chosen or cleared.
+//! The acts that were considered as the cause of a problem, as outputs have them: each act, and why it was chosen or
+//! cleared.
 
 use serde::Serialize;
 
@@ -90,10 +91,12 @@ impl Problem {
         self.node_tables.clone_from(&self.record.links.node_tables);
         let Some(facts) = &self.record.links.facts else { return };
         for (stage, facts) in self.stages.iter_mut().zip(&facts.stages) {
+            stage.candidates.clear();
             // Only the first candidate can be the cause.
-            let mut cause = facts.cause();
-            stage.candidates =
-                facts.explanation.candidates().iter().map(|one| JudgedCandidate::of(one, cause.take())).collect();
+            for (position, candidate) in facts.explanation.candidates().iter().enumerate() {
+                let cause = if position == 0 { facts.cause() } else { None };
+                stage.candidates.push(JudgedCandidate::of(candidate, cause));
+            }
         }
     }
 }

@@ -27,19 +27,22 @@ pub struct ProblemRepair {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RepairBasis {
+    /// The repair follows from the job's present state, whatever has caused that.
     State,
     /// The repair is right only if the update at this entry is to blame.
     Update(Index),
 }
 
-/// A repair, what its tasks need, and what speaks against it. The final pass decides whether to offer it.
+/// A repair, what its tasks need, and what speaks against it. The final pass, which weighs all problems against each
+/// other, decides whether to offer it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct RepairProposal {
-    /// The repair replaces allocations that work, which are lost if a dependency fails.
+    /// True if the repair replaces allocations that work, which are lost if a dependency fails.
     #[serde(default)]
     pub replaces_working: bool,
     pub repair: ProblemRepair,
     pub basis: RepairBasis,
+    /// The systems and jobs without which the repaired tasks could not start.
     pub needs: BTreeSet<DependencyId>,
     /// The providers of each needed service that has several. One of them is enough.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]

@@ -2,8 +2,8 @@
 //! too, and a node that reports a broken driver after its effects.
 //!
 //! No other job may have failed yet when a symptom gets its candidates. The review needs only the problems, so a ledger
-//! gives the same causes as its log. A ledger's rows hold the result of an earlier review for the sake of SQL queries, so the
-//! review first takes that back.
+//! gives the same causes as its log. A ledger's rows hold the result of an earlier review for the sake of SQL queries,
+//! so the review first takes that back.
 
 mod drivers;
 mod nodes;
@@ -52,6 +52,7 @@ pub fn review(problems: &mut [ProblemRecord]) {
     nodes::withdraw_all_clears(problems);
 }
 
+/// Takes back the evidence of an earlier review. It returns `None` if there is none.
 fn without_review(explanation: &CauseExplanation) -> Option<CauseExplanation> {
     if !explanation.candidates().iter().any(|candidate| REVIEW_EVIDENCE.iter().any(|kind| candidate.has(*kind))) {
         return None;
@@ -64,9 +65,12 @@ fn without_review(explanation: &CauseExplanation) -> Option<CauseExplanation> {
     })
 }
 
+/// Casts doubt on the update that a job's problem blames, if other jobs have the same error without that update.
 fn weigh_shared_failures(problems: &mut [ProblemRecord]) {
     let mut by_error = HashMap::<_, Vec<(usize, &ProblemRecord)>>::default();
-    for (position, problem) in problems.iter().enumerate().filter(|(_, one)| one.object_kind == ProblemObject::Job) {
+    for (position, problem) in
+        problems.iter().enumerate().filter(|(_, problem)| problem.object_kind == ProblemObject::Job)
+    {
         if let Some(error) = &problem.links.clues.error {
             by_error.entry(error.signature()).or_default().push((position, problem));
         }
@@ -79,7 +83,9 @@ fn weigh_shared_failures(problems: &mut [ProblemRecord]) {
             let near = alike.iter().skip(rank.saturating_sub(NEIGHBOURS)).take(2 * NEIGHBOURS + 1);
             let others: Vec<_> =
                 near.map(|(_, other)| *other).filter(|other| is_untouched(other, problem, update)).collect();
-            found.extend(evidence_of_others(problem, update, &others).map(|evidence| (position, evidence)));
+            if let Some(evidence) = evidence_of_others(problem, update, &others) {
+                found.push((position, evidence));
+            }
         }
     }
     for (position, evidence) in found {
@@ -92,6 +98,7 @@ fn weigh_shared_failures(problems: &mut [ProblemRecord]) {
     }
 }
 
+/// Adds the evidence to each update that is a suspect of the stage.
 fn against_updates(stage: &StageFacts, evidence: CauseEvidence) -> Option<CauseExplanation> {
     stage.explanation.revised(|candidates| {
         for update in candidates.iter_mut().filter(|candidate| candidate.version.is_some() && candidate.is_suspect()) {
@@ -100,12 +107,13 @@ fn against_updates(stage: &StageFacts, evidence: CauseEvidence) -> Option<CauseE
     })
 }
 
-/// Other jobs say nothing about an update if the error names what that update changed.
+/// Returns true if the cause is an update that other jobs can clear. They cannot if the error names what that update
+/// changed.
 fn is_open_to_doubt(cause: &ProblemCause) -> bool {
     cause.version.is_some() && cause.act.is_some() && !cause.links.contains(&CauseLink::NamedInError)
 }
 
-/// Whether another job had the failure at about the same time, without this change and without an explanation.
+/// Returns true if another job had the failure at about the same time, without this change and without an explanation.
 fn is_untouched(other: &ProblemRecord, problem: &ProblemRecord, update: &ProblemCause) -> bool {
     let has_ended_before = |a: &ProblemRecord, b: &ProblemRecord| {
         a.until.is_some_and(|until| b.since.is_after(until) && !b.since.is_within(UNRELATED_FAILURES, until))
@@ -134,7 +142,7 @@ fn evidence_of_others(
     let may_ask_too_much = |other: &ProblemRecord| {
         other.never_worked && other.links.clues.error.as_ref().is_some_and(|error| error.is_shortage)
     };
-    for other in others.iter().filter(|other| !has_own_update(other) && !may_ask_too_much(other)) {
+    for other in others.iter().filter(|other| !blames_update(other) && !may_ask_too_much(other)) {
         let known = weights.entry(other.object_key()).or_default();
         *known = weight(other, problem, update, is_distinctive).max(*known);
     }
@@ -146,7 +154,7 @@ fn evidence_of_others(
         others.iter().filter(|other| !other.never_worked && begin_within(UNRELATED_FAILURES, other, problem)).collect();
     let works_elsewhere =
         |other: &ProblemRecord| other.links.clues.place.as_ref().is_some_and(|place| place.works_elsewhere);
-    let neighbours = recent.iter().filter(|other| !has_own_update(other) || works_elsewhere(other));
+    let neighbours = recent.iter().filter(|other| !blames_update(other) || works_elsewhere(other));
     let nodes: HashSet<_> = problem.failing_nodes().collect();
     if neighbours.flat_map(|other| other.failing_nodes()).any(|node| nodes.contains(node)) {
         let may_be_chance = problem.has_only_generic_exits();
@@ -160,18 +168,20 @@ fn evidence_of_others(
 }
 
 /// Returns true if an update of the job bears on its error. Such a job can raise doubts, but it clears no other update.
-fn has_own_update(problem: &ProblemRecord) -> bool {
+fn blames_update(problem: &ProblemRecord) -> bool {
     problem.cause.as_ref().is_some_and(|cause| cause.version.is_some() && !has_worked(cause))
 }
 
+/// Returns true if the second suspect beside the update is also a suspect of the other job.
 fn shares_suspect(other: &ProblemRecord, update: &ProblemCause) -> bool {
     let mut suspects = other.cause.iter().flat_map(|cause| [Some(cause), cause.alternative.as_deref()]).flatten();
-    let second = update.alternative.as_ref().filter(|own| own.through.is_none());
-    second.is_some_and(|own| suspects.any(|suspect| suspect.identity() == own.identity()))
+    let second = update.alternative.as_ref().filter(|second| second.through.is_none());
+    second.is_some_and(|second| suspects.any(|suspect| suspect.identity() == second.identity()))
 }
 
-/// How much the same error in another job speaks for the update. Unrelated jobs often end with the same exit code or
-/// fail a health check, so that counts only if the jobs have more in common. For exit code 1, a node is not enough.
+/// Returns how much the same error in another job speaks for the update's innocence. Unrelated jobs often end with the
+/// same exit code or fail a health check, so that counts only if the jobs have more in common. For exit code 1, a node
+/// is not enough.
 fn weight(other: &ProblemRecord, problem: &ProblemRecord, update: &ProblemCause, is_distinctive: bool) -> usize {
     // Crashing tasks visit many nodes by chance, so only their present ones count here.
     let shares_node = other.evidence.nodes.iter().any(|node| problem.evidence.nodes.contains(node));
@@ -187,7 +197,8 @@ fn begin_within(limit: SignedDuration, a: &ProblemRecord, b: &ProblemRecord) -> 
     are_within(limit, a.since, b.since)
 }
 
-/// A version that crashes within its first minute may be bad, even if it passed its health checks.
+/// Returns true if the version ran well for some time. One that crashes within its first minute may be bad, even if it
+/// passed its health checks.
 fn has_worked(update: &ProblemCause) -> bool {
     update.links.iter().filter_map(CauseLink::time_to_failure).any(|time| time >= TRIAL_RUN)
 }
@@ -206,7 +217,8 @@ impl ProblemRecord {
         self.stage_facts().any(|stage| stage.explanation.is_from_earlier_release())
     }
 
-    /// Returns the IDs of the nodes that have the problem, and of those on which earlier attempts are known to have failed.
+    /// Returns the IDs of the nodes that have the problem, and of those on which earlier attempts are known to have
+    /// failed.
     fn failing_nodes(&self) -> impl Iterator<Item = &String> {
         self.evidence.nodes.iter().chain(self.links.clues.place.iter().flat_map(|place| &place.nodes))
     }

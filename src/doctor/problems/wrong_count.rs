@@ -18,6 +18,7 @@ use crate::doctor::types::commands::NextCommand;
 use crate::doctor::types::terms::{ProblemObject, ProblemSeverity};
 use crate::fsm::table::RowKey;
 
+/// Returns the problem of one fault. It has the audit's sentences in place of facts.
 pub fn problem(fault: &Fault) -> ProblemRecord {
     let known = fault.causes.first().and_then(|cause| Some((cause, entry_clause(&cause.first, fault)?)));
     let cause = known.map(|(cause, clause)| {
@@ -76,7 +77,7 @@ pub(super) fn continued(known: &ProblemRecord, later: &ProblemRecord) -> Problem
     problem
 }
 
-/// The audit's remedy is a repair if it is needed, works, and can be run at once.
+/// Returns the audit's remedy as a repair if it is needed, works, and can be run at once.
 fn repair(fault: &Fault) -> Option<ProblemRepair> {
     let Some(Remedy { command, checked: RemedyCheck::Repairs, upgrade_first: None, .. }) = fault.remedy else {
         return None;

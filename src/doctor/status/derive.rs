@@ -1,4 +1,5 @@
-//! Derives the status of a job, a node or a volume from the record of health.
+//! Derives the status of a job, a node or a volume from the record of health. A job is *idle* if it asks for no
+//! allocations.
 
 use jiff::Timestamp;
 
@@ -43,6 +44,7 @@ pub(crate) fn of_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStatus {
     }
 }
 
+/// Returns true if every group has a count of 0.
 pub(super) fn has_only_zeros(job: &Job) -> bool {
     job.groups.iter().all(|group| group.count == 0)
 }
@@ -65,11 +67,13 @@ fn of_removed_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStatus {
     }
 }
 
-/// The act is the one that made the first of the job's last versions that all run nothing for the same reason.
+/// Returns the status of a job that is stopped or has only counts of 0. Its act is the one that made the first of the
+/// job's last versions that all run nothing for the same reason.
 fn of_idle_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStatus {
     let is_alike = |job: &Job| job.stop == row.stop && (row.stop || has_only_zeros(job));
     let history = cluster.state.as_far_as_known(|| VersionHistory::of(cluster, &row.key));
     let first = history.versions().rev().take_while(|version| is_alike(version.job())).last();
+    // If Nomad no longer keeps the version before it, this version may not be the first.
     let first = first.filter(|first| first.number() == 0 || first.before().is_some());
     let reason = match first {
         _ if row.stop => IdleReason::Stopped,
@@ -79,10 +83,13 @@ fn of_idle_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStatus {
         }
         _ => IdleReason::HasZero,
     };
-    let act = first.filter(|_| reason != IdleReason::HasZero).map(|first| {
-        let from_version = || IdleAct { at: first.at(), by: first.sender().map(|sender| sender.to_string()) };
-        first.request().map_or_else(from_version, idle_act)
-    });
+    let act = match first {
+        Some(first) if reason != IdleReason::HasZero => Some(match first.request() {
+            Some(request) => idle_act(request),
+            None => IdleAct { at: first.at(), by: first.sender().map(|sender| sender.to_string()) },
+        }),
+        _ => None,
+    };
     let stopping = cluster.health.stopping(&row.key).count();
     let runs = cluster.health.job(&row.key).runs();
     let live_children = runs.under_way() + runs.schedules.len();
@@ -116,7 +123,7 @@ fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStatus {
         _ => None,
     };
     HealthStatus::Parent(Box::new(ParentStatus {
-        since: failed.iter().fold(submitted, |since, failed| since.max_by_entry(failed.end.at)),
+        since: failed.as_ref().map_or(submitted, |failed| submitted.max_by_entry(failed.end.at)),
         live_runs: runs.under_way(),
         revived: cluster.health.revived_children(&row.key, cluster.state.untraced()),
         held: cluster.state.as_far_as_known(|| held_run(&row.key, cluster)),
@@ -132,6 +139,7 @@ fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStatus {
     }))
 }
 
+/// Returns a run that has ended, and that an unfinished evaluation keeps pending.
 fn held_run(parent: &JobKey, cluster: &ClusterView<'_>) -> Option<HeldRun> {
     cluster.health.runs_that_may_be_held(parent).find_map(|key| {
         let hold = CheckedJob::new(cluster, cluster.state.job(key)?).status_hold()?;
@@ -150,7 +158,7 @@ fn reason_not_to_launch(job: &CheckedJob<'_>, periodic: PeriodicModel<'_>) -> Op
     is_never_due.then_some(NoLaunch::NeverDue)
 }
 
-/// Without the last launch, the schedule still shows the next one.
+/// Returns the next launch that is due. If the evidence lacks the last launch, the schedule still shows the next one.
 fn next_launch(job: &CheckedJob<'_>, periodic: PeriodicModel<'_>) -> Option<Timestamp> {
     match job.cluster.state.known(|| due_launches(job, periodic).next()) {
         Some(due) => due,
@@ -159,7 +167,10 @@ fn next_launch(job: &CheckedJob<'_>, periodic: PeriodicModel<'_>) -> Option<Time
 }
 
 pub(in crate::doctor) fn next_in_schedule(key: &JobKey, cluster: &ClusterView<'_>) -> Option<Timestamp> {
-    let job = Some(CheckedJob::new(cluster, cluster.state.job(key)?)).filter(CheckedJob::is_scheduled)?;
+    let job = CheckedJob::new(cluster, cluster.state.job(key)?);
+    if !job.is_scheduled() {
+        return None;
+    }
     job.model()?.periodic().launches_after(cluster.now.time?).next()
 }
 
@@ -186,7 +197,9 @@ fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>)
             setting,
         };
     }
-    if let Some(outage) = outage.filter(|_| capacity.is_short()) {
+    if let Some(outage) = outage
+        && capacity.is_short()
+    {
         let is_placed = job.unplaced_group().is_none();
         let has_no_issue = job.failing_tasks().is_empty() && (is_placed || job.pending_evals().next().is_some());
         if has_no_issue && is_placed && is_between_runs(&job) {
@@ -215,8 +228,8 @@ fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>)
     }))
 }
 
-/// Without deployments, an evaluation waits for each step of a rolling update. Other evaluations can finish the update
-/// before that one is due.
+/// Returns true during a rolling update without a deployment. An evaluation waits for each of its steps, but other
+/// evaluations can finish the update before that one is due.
 fn awaits_next_nodes(job: &CheckedJob<'_>) -> bool {
     job.pending_evals().any(|eval| eval.triggered_by == "rolling-update")
         && job.allocs().any(|alloc| !alloc.row.is_terminal() && alloc.version() < job.row.version)
@@ -240,22 +253,24 @@ fn disconnected_copies<'e>(job: &CheckedJob<'e>) -> Option<DisconnectedCopies> {
     })
 }
 
+/// Sums up the results of the job's health checks, which only a running cluster has.
+fn results_of_checks(job: &CheckedJob<'_>) -> WorkingChecks {
+    let checked = job.allocs().filter(|alloc| job.check_results(*alloc).is_some());
+    let healths: Vec<_> = checked.map(|alloc| alloc.tracked.check_health).collect();
+    if healths.is_empty() {
+        return WorkingChecks::None;
+    }
+    if healths.iter().all(|health| *health == CheckHealth::Passing) {
+        let mut unsound = job.allocs().filter_map(|alloc| job.check_results(alloc)?.unsound().next());
+        return if unsound.next().is_some() { WorkingChecks::PartlyPassing } else { WorkingChecks::Passing };
+    }
+    if healths.contains(&CheckHealth::Unseen) { WorkingChecks::Unread } else { WorkingChecks::Starting }
+}
+
+/// Returns the results of the job's health checks, or else where somebody can look them up.
 fn working_checks(job: &CheckedJob<'_>) -> WorkingChecks {
     if job.cluster.health.live_checks.is_some() {
-        let check_healths: Vec<_> = job
-            .allocs()
-            .filter(|alloc| job.check_results(*alloc).is_some())
-            .map(|alloc| alloc.tracked.check_health)
-            .collect();
-        return match &check_healths[..] {
-            [] => WorkingChecks::None,
-            all if all.iter().all(|health| *health == CheckHealth::Passing) => {
-                let mut unsound = job.allocs().filter_map(|alloc| job.check_results(alloc)?.unsound().next());
-                if unsound.next().is_some() { WorkingChecks::PartlyPassing } else { WorkingChecks::Passing }
-            }
-            all if all.contains(&CheckHealth::Unseen) => WorkingChecks::Unread,
-            _ => WorkingChecks::Starting,
-        };
+        return results_of_checks(job);
     }
     let needs = job.needs();
     let allocs = &job.tracked.allocs;
@@ -268,6 +283,7 @@ fn working_checks(job: &CheckedJob<'_>) -> WorkingChecks {
     let Some(group) = groups.iter().find(|group| group.checks.are_in_nomad) else {
         return if in_consul { WorkingChecks::InConsul } else { WorkingChecks::None };
     };
+    // The first allocation of the group can be found without reading all of them.
     let first = allocs.last_named(&format!("{}.{}[0]", job.row.key.id, group.name));
     let is_example = |row: &&Alloc| {
         *row.task_group == *group.name && row.client_status() == ClientStatus::Running && !row.is_terminal()
@@ -299,6 +315,7 @@ fn of_ended_job(job: &CheckedJob<'_>) -> HealthStatus {
         let is_unplaced = cluster.state.known(|| was_never_placed(job)) == Some(true);
         return if is_unplaced { HealthStatus::NeverPlaced } else { HealthStatus::Ended(None) };
     };
+    // Somebody has submitted the unchanged job after its end, and Nomad has not run it again.
     if tracked.rollout.resubmitted > end.at.index.max(row.job_modify_index)
         && job.unfinished_evals().next().is_none()
         && tracked.allocs.last_placed < tracked.rollout.resubmitted
@@ -310,7 +327,8 @@ fn of_ended_job(job: &CheckedJob<'_>) -> HealthStatus {
     HealthStatus::Ended(Some(end))
 }
 
-/// Garbage collection removes allocations together with their evaluation, and the summary still counts them.
+/// Returns true if the job has had no allocation. Garbage collection removes allocations together with their
+/// evaluation, and the summary still counts them.
 fn was_never_placed(job: &CheckedJob<'_>) -> bool {
     let state = &job.cluster.state;
     let created = job.row.indexes.create;
@@ -350,9 +368,12 @@ fn of_batch_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStatus {
 pub(super) fn of_node(id: &Id, cluster: &ClusterView<'_>) -> HealthStatus {
     let Some(node) = cluster.node(id) else {
         let removal = cluster.health.acts.deletion(&ActTarget::Node(id.clone())).map(idle_act);
-        let is_seen = !matches!(cluster.change_source, ChangeSource::Snapshot | ChangeSource::Restore);
-        let act = removal.or(is_seen.then_some(IdleAct { at: cluster.now, by: None }));
-        return HealthStatus::idle(IdleReason::Gone, act.filter(|_| cluster.change_source != ChangeSource::Restore));
+        let act = match cluster.change_source {
+            ChangeSource::Restore => None,
+            ChangeSource::Snapshot => removal,
+            _ => removal.or(Some(IdleAct { at: cluster.now, by: None })),
+        };
+        return HealthStatus::idle(IdleReason::Gone, act);
     };
     match node.row.status() {
         NodeStatus::Ready => {
@@ -365,7 +386,7 @@ pub(super) fn of_node(id: &Id, cluster: &ClusterView<'_>) -> HealthStatus {
     }
 }
 
-/// The allocations that use a volume; `None` if the object is not a volume that exists.
+/// Returns the allocations that use a volume, or `None` if the object is not a volume that exists.
 pub(in crate::doctor) fn holders(volume: &ClusterObject, cluster: &ClusterView<'_>) -> Option<Vec<VolumeHolder>> {
     let row = cluster.state.row(volume.kind.table(), &volume.key)?;
     let mut holders = match volume.kind {
@@ -373,10 +394,10 @@ pub(in crate::doctor) fn holders(volume: &ClusterObject, cluster: &ClusterView<'
             cluster.tracker.storage.claims(&volume.key).map(|(id, claim)| claim.holder(id, cluster)).collect::<Vec<_>>()
         }
         ObjectKind::HostVolume => {
-            let own = row.host_volume()?;
+            let host_volume = row.host_volume()?;
             cluster
-                .allocs_on(&own.node_id)
-                .filter_map(|alloc| cluster.host_volume_holder(alloc.row, &own.name))
+                .allocs_on(&host_volume.node_id)
+                .filter_map(|alloc| cluster.host_volume_holder(alloc.row, &host_volume.name))
                 .collect()
         }
         _ => return None,

@@ -1,4 +1,5 @@
-//! What can be said of a problem that began or ended while no state is known.
+//! What can be said of a problem that began or ended in a *gap*, which is a range of entries for which a ledger has no
+//! state.
 
 use std::sync::Arc;
 
@@ -15,8 +16,9 @@ use crate::types::Index;
 /// The range between a known state and the snapshot that has the next one.
 #[derive(Clone, Copy)]
 pub(crate) struct StateGap {
+    /// The last entry before the gap.
     pub last_known: Mark,
-    /// Its time is not earlier than that of the snapshot's last entry.
+    /// The snapshot after the gap. Its time is not earlier than that of the snapshot's last entry.
     pub snapshot: Mark,
 }
 
@@ -26,7 +28,8 @@ impl StateGap {
         gaps.get(gaps.binary_search_by_key(&snapshot, |gap| gap.snapshot.index).ok()?)
     }
 
-    /// A wrong count has no time for the snapshot, and the recorder of 0.4.0 gave it the last time before the gap.
+    /// Gives a mark at the end of a gap the snapshot's time. A wrong count has no time there, and the recorder of 0.4.0
+    /// stored the last time before the gap.
     fn correct_time(gaps: &[StateGap], mark: &mut Mark) {
         if let Some(gap) = StateGap::ending_at(gaps, mark.index)
             && (mark.time.is_none() || mark.time == gap.last_known.time)
@@ -35,23 +38,26 @@ impl StateGap {
         }
     }
 
-    /// The `gaps` must be in order.
+    /// Corrects the start and the end of a problem and of its stages. The `gaps` must be in order.
     pub fn correct_times(gaps: &[StateGap], problem: &mut ProblemRecord) {
-        let facts = problem.links.facts.iter_mut().flat_map(|facts| &mut Arc::make_mut(facts).stages);
-        let periods =
-            facts.map(|stage| (&mut stage.since, &mut stage.until)).chain([(&mut problem.since, &mut problem.until)]);
-        for (since, until) in periods {
+        let correct = |since: &mut Mark, until: &mut Option<Mark>| {
             StateGap::correct_time(gaps, since);
             if let Some(until) = until {
                 StateGap::correct_time(gaps, until);
             }
+        };
+        correct(&mut problem.since, &mut problem.until);
+        if let Some(facts) = &mut problem.links.facts {
+            for stage in &mut Arc::make_mut(facts).stages {
+                correct(&mut stage.since, &mut stage.until);
+            }
         }
     }
 
-    /// Whether the problem was open before the gap, and no entry after the gap ended it.
+    /// Returns true if the problem was open before the gap, and no entry after the gap ended it.
     pub fn hides_end_of(self, problem: &ProblemRecord) -> bool {
         problem.since.index <= self.last_known.index
-            && problem.closed() > Some(self.last_known.index)
+            && problem.closed().is_some_and(|closed| closed > self.last_known.index)
             && problem.until.is_some_and(|until| until.index <= self.snapshot.index)
     }
 
@@ -67,15 +73,18 @@ impl StateGap {
     /// Gives both bounds to an end that the gap hides. `recovered` is the moment since which everything of the job had
     /// worked before the gap. Its outage ended then, unless a task failed again.
     pub fn bound_end(self, problem: &mut ProblemRecord, recovered: Option<Mark>) {
-        let is_series = end_in_gap(problem) == EndInGap::AtLastEvent;
-        let presumed = problem.until.filter(|until| until.index <= self.last_known.index);
-        let earliest = presumed
-            .or(is_series.then_some(problem.since))
-            .or(recovered.filter(|_| problem.is_outage()))
-            .map_or(self.last_known, |end| end.max_by_entry(problem.since));
+        // The doctor dates an end back to the recovery, but the gap can hide a relapse.
+        let end_before_gap = problem.until.filter(|until| until.index <= self.last_known.index);
+        let earliest = match (end_before_gap, recovered) {
+            (Some(end), _) => end.max_by_entry(problem.since),
+            _ if end_in_gap(problem) == EndInGap::AtLastEvent => problem.since,
+            (None, Some(recovered)) if problem.is_outage() => recovered.max_by_entry(problem.since),
+            _ => self.last_known,
+        };
+        let latest = if end_before_gap.is_some() { self.snapshot } else { problem.until.unwrap_or(self.snapshot) };
         problem.ending = None;
         problem.earliest_end = Some(Mark { or_earlier: false, ..earliest });
-        problem.until = Some(problem.until.filter(|_| presumed.is_none()).unwrap_or(self.snapshot).as_upper_bound());
+        problem.until = Some(latest.as_upper_bound());
         if let Some(lowest) = &mut problem.links.lowest {
             lowest.end(self.last_known);
             lowest.mark_partial();
@@ -137,6 +146,7 @@ impl EndEvidence {
         }
     }
 
+    /// Returns true if somebody has taken the job down, so that its problem cannot go on.
     fn is_deliberate(&self, reason: IdleReason) -> bool {
         match reason {
             IdleReason::Stopped | IdleReason::Purged | IdleReason::ScaledToZero | IdleReason::HasZero => true,

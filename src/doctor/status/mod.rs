@@ -31,12 +31,13 @@ use crate::doctor::types::name_list::NameList;
 use crate::fsm::state::State;
 use crate::types::Index;
 
-/// How a job, a node or a volume is doing. Ledgers store this type, so a new field needs a default.
+/// How a job, a node or a volume is doing. Ledgers store this type and the types in it, so a new field needs a default.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum HealthStatus {
     /// Everything that a service or a system job wants works.
     Working(Box<Working>),
+    /// A new version is being rolled out. It was submitted at the entry `submitted`.
     Deploying {
         version: u64,
         submitted: Index,
@@ -69,22 +70,24 @@ pub(crate) enum HealthStatus {
     NeverPlaced,
     /// A batch job looks unfinished only because of a restore, and nothing has happened to its allocations since.
     Revived(Box<RevivedRun>),
+    /// The job is periodic or parameterized, and only its children run.
     Parent(Box<ParentStatus>),
+    /// The job asks for no allocations, or the job or the node is gone.
     Idle(Box<Idle>),
     ReadyNode {
         since: Mark,
-        /// The node was ready before the first state that was examined, and may have had other problems until then.
+        /// True if the node was ready before the first state that was examined, and may have had other problems until
+        /// then.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_backdated: bool,
     },
     UnreadyNode {
         status: String,
+        /// True if the node is down, rather than starting.
         is_retired: bool,
     },
     /// A ledger of an older schema shows only that the object has had no problem since then.
-    Unrecorded {
-        since: Mark,
-    },
+    Unrecorded { since: Mark },
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -94,8 +97,9 @@ pub(crate) struct Working {
     pub steady: Option<Mark>,
     #[serde(rename = "supply")]
     pub working_count: Option<WorkingCount>,
+    /// The rollback that made the current version.
     pub rollback: Option<DeploymentReverted>,
-    /// Somebody has submitted the version that the rollback restored, so it is the wanted one.
+    /// True if somebody has submitted the version that the rollback restored, so that it is the wanted one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_resubmitted: bool,
     pub restart: Option<LastRestart>,
@@ -149,10 +153,12 @@ pub(crate) struct LastRestart {
 pub(crate) struct ParentStatus {
     pub since: Mark,
     pub live_runs: usize,
+    /// The dispatched children that have a schedule of their own.
     pub schedules: NameList,
     pub has_succeeded: bool,
     /// The newest run that did not succeed.
     pub failed: Option<FailedChild>,
+    /// The runs that had ended, and that a restore has brought back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revived: Option<RevivedChildren>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -259,11 +265,12 @@ pub(crate) struct StatusChange {
 pub(crate) struct StatusLog {
     /// The one object to follow; `None` for all.
     only: Option<CheckTarget>,
+    /// The last status of each job and node that exists.
     #[serde(with = "crate::cluster::acts::pairs")]
     latest: HashMap<CheckTarget, (HealthStatus, Option<JobAvailability>)>,
     #[serde(skip)]
     pub changes: Vec<StatusChange>,
-    /// The entries before the last snapshot were not seen.
+    /// True if the entries before the last snapshot were not seen.
     pub is_after_gap: bool,
 }
 
@@ -288,7 +295,7 @@ impl HealthStatus {
         (working.checks != WorkingChecks::Unrecorded).then_some(working.checks != WorkingChecks::None)
     }
 
-    /// The word for the column `condition` of a ledger.
+    /// Returns the word for the column `condition` of a ledger.
     pub fn name(&self) -> &'static str {
         match self {
             HealthStatus::Working(_) => "working",
@@ -310,49 +317,36 @@ impl HealthStatus {
     /// Adds what an earlier status of the same object knew, and what garbage collection or a snapshot has lost since.
     /// `is_unbroken` is false if entries between the two are missing.
     pub fn after(self, earlier: &HealthStatus, is_unbroken: bool) -> HealthStatus {
-        let older = |own: Mark, earlier: Mark| if own.or_earlier && earlier.index <= own.index { earlier } else { own };
         match (self, earlier) {
-            (HealthStatus::Idle(own), HealthStatus::Idle(known)) if own.reason.follows(known.reason) => {
-                let entry = |idle: &Idle| idle.act.as_ref().map(|act| act.at.index);
-                if !is_unbroken && entry(&own) != entry(known) {
-                    return HealthStatus::Idle(own);
-                }
-                let act = known.act.clone().or(own.act.filter(|_| own.reason == known.reason));
-                HealthStatus::Idle(Box::new(Idle { reason: known.reason, act, end: known.end.clone(), ..*own }))
+            (HealthStatus::Idle(idle), HealthStatus::Idle(known)) if idle.reason.follows(known.reason) => {
+                HealthStatus::Idle(Box::new(idle.after(known, is_unbroken)))
             }
-            (own, _) if !is_unbroken => own,
-            (HealthStatus::Idle(own), HealthStatus::Ended(end)) => {
-                HealthStatus::Idle(Box::new(Idle { end: end.clone(), ..*own }))
+            (status, _) if !is_unbroken => status,
+            (HealthStatus::Idle(idle), HealthStatus::Ended(end)) => {
+                HealthStatus::Idle(Box::new(Idle { end: end.clone(), ..*idle }))
             }
             (HealthStatus::Ended(None), HealthStatus::Ended(Some(_)) | HealthStatus::NeverPlaced) => earlier.clone(),
-            (HealthStatus::Working(own), HealthStatus::Working(known)) => {
-                HealthStatus::Working(Box::new(Working { since: older(own.since, known.since), ..*own }))
+            (HealthStatus::Working(working), HealthStatus::Working(known)) => {
+                HealthStatus::Working(Box::new(Working { since: better_start(working.since, known.since), ..*working }))
             }
-            (HealthStatus::Parent(own), HealthStatus::Parent(known)) => HealthStatus::Parent(Box::new(ParentStatus {
-                since: older(own.since, known.since),
-                has_succeeded: own.has_succeeded || (own.since.or_earlier && known.has_succeeded),
-                last_success: if own.schedule.is_none() && own.live_runs > 0 {
-                    None
-                } else {
-                    own.last_success.or(known.last_success)
-                },
-                ..*own
-            })),
+            (HealthStatus::Parent(parent), HealthStatus::Parent(known)) => {
+                HealthStatus::Parent(Box::new(parent.after(known)))
+            }
             (HealthStatus::Running { .. }, HealthStatus::Running { .. }) => earlier.clone(),
             (HealthStatus::ReadyNode { since, is_backdated: true }, HealthStatus::ReadyNode { since: known, .. })
                 if since == *known =>
             {
                 earlier.clone()
             }
-            (own, _) => own,
+            (status, _) => status,
         }
     }
 
-    /// Whether [`HealthStatus::after`] can learn anything from an earlier status.
+    /// Returns true if [`HealthStatus::after`] can learn anything from an earlier status.
     pub fn may_continue(&self) -> bool {
         match self {
-            HealthStatus::Working(own) => own.since.or_earlier,
-            HealthStatus::Parent(own) => own.since.or_earlier,
+            HealthStatus::Working(working) => working.since.or_earlier,
+            HealthStatus::Parent(parent) => parent.since.or_earlier,
             HealthStatus::ReadyNode { is_backdated, .. } => *is_backdated,
             other => {
                 matches!(other, HealthStatus::Ended(None) | HealthStatus::Idle(_) | HealthStatus::Running { .. })
@@ -361,8 +355,39 @@ impl HealthStatus {
     }
 }
 
+/// Returns the start that an earlier status knew, if the current one has only a bound for it.
+fn better_start(current: Mark, earlier: Mark) -> Mark {
+    if current.or_earlier && earlier.index <= current.index { earlier } else { current }
+}
+
+impl Idle {
+    /// Keeps the reason and the act of an earlier status, unless the job may have been started in missing entries.
+    fn after(self, earlier: &Idle, is_unbroken: bool) -> Idle {
+        let entry = |idle: &Idle| idle.act.as_ref().map(|act| act.at.index);
+        if !is_unbroken && entry(&self) != entry(earlier) {
+            return self;
+        }
+        let current_act = if self.reason == earlier.reason { self.act } else { None };
+        Idle { reason: earlier.reason, act: earlier.act.clone().or(current_act), end: earlier.end.clone(), ..self }
+    }
+}
+
+impl ParentStatus {
+    /// Keeps what an earlier status knew of the runs that have been collected since.
+    fn after(self, earlier: &ParentStatus) -> ParentStatus {
+        let has_dispatched_run = self.schedule.is_none() && self.live_runs > 0;
+        ParentStatus {
+            since: better_start(self.since, earlier.since),
+            has_succeeded: self.has_succeeded || (self.since.or_earlier && earlier.has_succeeded),
+            last_success: if has_dispatched_run { None } else { self.last_success.or(earlier.last_success) },
+            ..self
+        }
+    }
+}
+
 impl IdleReason {
-    /// Whether this reason adds nothing to an earlier one. Who stopped a job says more than that it was collected later.
+    /// Returns true if this reason adds nothing to an earlier one. Who stopped a job says more than that it was
+    /// collected later.
     fn follows(self, earlier: IdleReason) -> bool {
         use IdleReason::{Collected, Gone, HasZero, Purged, RegisteredWithZero, ScaledToZero, Stopped};
         self == earlier
@@ -378,7 +403,8 @@ impl StatusLog {
         StatusLog { only: Some(only), ..StatusLog::default() }
     }
 
-    /// At a snapshot, this also repeats a status that has not changed, because a ledger may lack the time before it.
+    /// Notes the target's status if it has changed. At a snapshot, this also repeats a status that has not changed,
+    /// because a ledger may lack the time before it.
     pub fn note(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
         let is_snapshot = matches!(cluster.change_source, ChangeSource::Snapshot | ChangeSource::Restore);
         let (object, status, timeline) = match target {
@@ -390,16 +416,21 @@ impl StatusLog {
             _ => return,
         };
         let availability = timeline.and_then(JobAvailability::of);
-        let corrected = timeline.and_then(|own| Some(own.states_from(own.corrected_by(cluster.now.index)?)));
+        let corrected =
+            timeline.and_then(|timeline| Some(timeline.states_from(timeline.corrected_by(cluster.now.index)?)));
         let exists = exists(target, cluster.state.untraced());
         let earlier = self.latest.remove(target);
         // The evaluations of a job can outlive it.
         if !exists && earlier.is_none() && !is_snapshot {
             return;
         }
-        let status =
-            earlier.iter().fold(status, |own, (earlier, _)| own.after(earlier, !(is_snapshot && self.is_after_gap)));
-        let has_changed = earlier.is_none_or(|earlier| (&earlier.0, earlier.1) != (&status, availability));
+        let is_unbroken = !(is_snapshot && self.is_after_gap);
+        let status = match &earlier {
+            Some((earlier, _)) => status.after(earlier, is_unbroken),
+            None => status,
+        };
+        let has_changed = earlier
+            .is_none_or(|(old_status, old_availability)| old_status != status || old_availability != availability);
         if is_snapshot || has_changed || corrected.is_some() {
             if self.only.is_some() {
                 self.changes.clear();
@@ -409,10 +440,12 @@ impl StatusLog {
             let correction = corrected.unwrap_or_default();
             self.changes.push(StatusChange { at, object, status, availability, correction });
         }
-        self.latest.extend(exists.then(|| (target.clone(), (status, availability))));
+        if exists {
+            self.latest.insert(target.clone(), (status, availability));
+        }
     }
 
-    /// The jobs and nodes that the record or this log knows, and that the state of a snapshot lacks.
+    /// Returns the jobs and nodes that the record of health or this log knows, and that the state of a snapshot lacks.
     pub fn removed_targets(&self, state: &State, health: &HealthRecord) -> BTreeSet<CheckTarget> {
         let known = self.latest.keys().cloned().chain(health.acts.jobs().cloned().map(CheckTarget::Job));
         known.filter(|target| !exists(target, state)).collect()

@@ -11,20 +11,22 @@ const LONGEST_SILENCE: Duration = Duration::from_secs(90);
 #[derive(Clone, Copy)]
 pub(super) struct QuietClock {
     last: Mark,
-    /// When the last entry was read, and the last one with a time. Before Nomad 1.3, few have one.
+    /// When the last entry was read.
     grew: Instant,
+    /// When the last entry with a time was read. Before Nomad 1.3, few entries have one.
     timed: Instant,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct QuietTime {
+    /// The time since the last entry with a time was read.
     pub passed: Duration,
     /// The part of it in which the cluster is known to have been quiet.
     pub known: Duration,
 }
 
 impl QuietClock {
-    /// `last` is the last entry, with the last time that any entry had.
+    /// Returns how long the log has been quiet. `last` is its last entry, with the last time that any entry had.
     pub fn read(clock: &mut Option<Self>, last: Mark, now: Instant) -> QuietTime {
         let clock = clock.get_or_insert(QuietClock { last, grew: now, timed: now });
         if clock.last.index != last.index {

@@ -40,8 +40,10 @@ pub struct DiagnosisQuestion<'q> {
     pub filter: &'q Filter,
     /// The path of the log or ledger, for suggested commands.
     pub path: &'q Path,
+    /// True if the one job or node that the filter names is to get a status summary.
     pub wants_summary: bool,
     pub wants_metrics: bool,
+    /// True if the report is to list the times in which jobs were stopped.
     pub wants_stops: bool,
     /// Says whether secret values are shown. They stay hidden if metrics are wanted, and a ledger has none.
     pub secret_values: SecretValues,
@@ -183,7 +185,7 @@ pub fn open_and_ended(open: usize, ended: usize) -> Option<String> {
     }
 }
 
-/// The jobs and nodes in the state of a replay.
+/// Returns the jobs and nodes in the state of a replay.
 fn jobs_and_nodes(replay: &Replay, bodies: &LogBodies<'_>) -> Result<Vec<Subject>, Error> {
     let mut objects: Vec<_> = replay.state().jobs().map(|job| Subject::Job(job.key.clone())).collect();
     for (id, row) in rows::all(TableName::Nodes, replay.state()) {
@@ -208,12 +210,13 @@ impl<'q> DiagnosisQuestion<'q> {
         }
     }
 
-    /// A report also says when jobs were stopped, if it is about them or their stop caused a problem.
+    /// Asks for the problems and the stops. A report says when jobs were stopped, if it is about them or their stop
+    /// caused a problem.
     pub fn for_report(filter: &'q Filter, path: &'q Path) -> Self {
         DiagnosisQuestion { wants_stops: true, ..Self::about_problems(filter, path) }
     }
 
-    /// The object that the name or the filter asks about, if it is to get a status summary.
+    /// Returns the object that the name or the filter asks about, if it is to get a status summary.
     fn subject(&self, find_job: impl FnOnce(&str, Option<&str>) -> Result<JobKey, Error>) -> Option<Subject> {
         if !self.wants_summary {
             return None;
@@ -224,7 +227,8 @@ impl<'q> DiagnosisQuestion<'q> {
         find_job(self.filter.one_job()?, self.filter.one_namespace()).ok().map(Subject::Job)
     }
 
-    /// The job or node after which the page with the question's ID is named.
+    /// Returns the job or node that the question's ID stands for, if that is the ID of a page. A page is an alert,
+    /// which is named after an object.
     fn paged_object(&self, objects: impl FnOnce() -> Result<Vec<Subject>, Error>) -> Result<Option<Subject>, Error> {
         let Some(prefix) = self.id else { return Ok(None) };
         let with_page = |object: Subject| match &object {

@@ -1,4 +1,7 @@
 //! What the timeline of a job says of the problem that is its outage.
+//!
+//! The timeline has the job's counts of working allocations. A *depth* sums up a part of it: the lowest count, and the
+//! time in each state. A problem can also have depths from an earlier replay, and from before a gap.
 
 use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
@@ -11,15 +14,17 @@ use crate::doctor::checks::CheckRole;
 use crate::doctor::cluster::view::ClusterView;
 use crate::types::{Index, JobKey};
 
-/// A problem covers several outages of the timeline if a crash loop has long runs.
+/// The depths of one problem, which covers several outages of the timeline if a crash loop has long runs.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct OutageReading {
     /// What an earlier replay saw of the same problem.
     pub recorded: OutageDepth,
     /// What this replay saw before a gap or a restore, after which the timeline began anew.
     earlier: OutageDepth,
+    /// What the current timeline shows.
     depth: OutageDepth,
-    /// It replaces the measure of `depth` while a run has yet to outlast the check that stopped the run before it.
+    /// This replaces the measure of `depth` while a restarted task has yet to outlast the health check that stopped its
+    /// last run.
     with_trials: Option<Box<JobMeasure>>,
     /// How far `depth` reaches. If it is `None`, the next reading begins at the start of the problem.
     pub seen: Option<TimelinePosition>,
@@ -33,18 +38,18 @@ pub(super) struct OutageReading {
 
 impl OutageReading {
     /// Returns the part of the current timeline that belongs to the problem.
-    fn own_depth(&self) -> Option<&OutageDepth> {
+    fn current_depth(&self) -> Option<&OutageDepth> {
         (!self.is_incidental).then_some(&self.depth)
     }
 
     pub fn measure(&self) -> Option<JobMeasure> {
-        let current = self.with_trials.as_deref().or_else(|| self.own_depth()?.measure.as_ref());
-        let own = self.earlier.measure.iter().chain(current).cloned().reduce(JobMeasure::and_then);
-        JobMeasure::continued(self.recorded.measure.as_ref(), own)
+        let current = self.with_trials.as_deref().or_else(|| self.current_depth()?.measure.as_ref());
+        let of_this_replay = self.earlier.measure.iter().chain(current).cloned().reduce(JobMeasure::and_then);
+        JobMeasure::continued(self.recorded.measure.as_ref(), of_this_replay)
     }
 
     fn fewest(&self) -> Option<WorkingCount> {
-        let depths = [&self.recorded, &self.earlier].into_iter().chain(self.own_depth());
+        let depths = [&self.recorded, &self.earlier].into_iter().chain(self.current_depth());
         depths.map(|depth| depth.fewest.clone()).fold(None, WorkingCount::worse)
     }
 
@@ -66,12 +71,17 @@ impl OutageReading {
             && SignedDuration::from_nanos(measure.job.downtime_by(now)) < SHORTEST_OUTAGE
     }
 
+    /// Reads the job's timeline from the problem's start up to the entry `until`.
     fn read(&mut self, job: &JobKey, since: Mark, until: Index, cluster: &ClusterView<'_>) {
         let timeline = &cluster.health.job(job).timeline;
         if self.seen.is_some_and(|seen| !seen.is_of_same_timeline(timeline.position())) {
             self.earlier = std::mem::take(&mut self.earlier).and_then(&self.depth);
         }
-        if !self.seen.is_some_and(|seen| timeline.extend_depth(&mut self.depth, seen)) {
+        let was_extended = match self.seen {
+            Some(seen) => timeline.extend_depth(&mut self.depth, seen),
+            None => false,
+        };
+        if !was_extended {
             self.depth = timeline.depth(since.index, until);
         }
         self.seen = Some(timeline.position());
@@ -106,10 +116,13 @@ impl Episode {
             reading.read(job, self.since, cluster.now.index, cluster);
 
             let outage = timeline.outage();
-            if let Some(outage) = outage.filter(|one| one.recovery.is_none_or(|end| end.at.index > self.since.index)) {
+            if let Some(outage) = outage
+                && outage.recovery.is_none_or(|recovery| recovery.at.index > self.since.index)
+            {
+                // If a symptom goes on after the job is whole again, that recovery is not the end of the problem.
                 let is_outlasted =
                     outage.is_over(cluster.now) && (has_symptom || reading.outlasted == Some(outage.since.index));
-                reading.recovered = outage.recovery.map(|recovery| recovery.at).filter(|_| !is_outlasted);
+                reading.recovered = if is_outlasted { None } else { outage.recovery.map(|recovery| recovery.at) };
                 reading.outlasted = is_outlasted.then_some(outage.since.index);
                 reading.is_incidental = is_outlasted && reading.has_only_routine_shortfalls(self.since, cluster.now);
             }

@@ -1,6 +1,8 @@
-//! When the cause of a stage is looked for, and when it is decided again. The search runs when a symptom appears, while
-//! the evidence is fresh. After that, the stage only gains evidence about the candidates that it has, unless
-//! an operation or the death of a node comes to light.
+//! When the cause of a stage, which is one symptom of a problem, is looked for and decided again.
+//!
+//! The search runs when a symptom appears, while the evidence is fresh. After that, the stage only gains evidence about
+//! the candidates that it has, unless the death of a node or an *operation* comes to light. An operation is a series of
+//! acts with one purpose, such as a wave of drains.
 
 use std::sync::Arc;
 
@@ -47,6 +49,7 @@ impl Episode {
             stage.until.is_some() || stage.check() != check
         };
         let is_unexplained = is_new && known.cause().is_none();
+        // A node dies before Nomad misses its heartbeat, so a job that needs its service can fail first.
         let may_precede_loss = cluster.tracker.provider_lost.is_some_and(|lost| {
             lost.is_after(description.finding.since)
                 && lost.is_within(REPORT_DELAY, description.finding.since)
@@ -73,8 +76,8 @@ impl Episode {
     /// Returns the stage whose explanation also holds for this description. A first failure, the crash loop and the
     /// failed deployment have one error, and so one cause.
     fn stage_like(&self, description: &Description) -> Option<&Stage> {
-        if let Some(own) = self.stages.iter().find(|stage| stage.check() == description.check()) {
-            return (!description.has_other_reason(&own.latest)).then_some(own);
+        if let Some(same_check) = self.stages.iter().find(|stage| stage.check() == description.check()) {
+            return if description.has_other_reason(&same_check.latest) { None } else { Some(same_check) };
         }
         let is_deployment = description.check().info().role == CheckRole::Deployment;
         self.stages.iter().rfind(|stage| {
@@ -97,8 +100,8 @@ impl Episode {
         }
     }
 
-    /// An operation is recognised only after its first acts, which may already have taken the capacity that a group lacks.
-    /// Returns whether the cause of such a shortage must be looked for again.
+    /// Returns true if the cause of a failed placement must be looked for again. An operation is recognised only after
+    /// its first acts, which may already have taken the capacity that a group lacks.
     pub fn reconsider(&mut self, operation: &Operation) -> bool {
         let shortage = self.stages.iter_mut().find(|stage| {
             stage.until.is_none()

@@ -33,13 +33,13 @@ impl ProblemAlias {
         problem.id = self.id.clone();
         problem.since = self.since;
         let Some(facts) = problem.links.facts.as_mut().map(Arc::make_mut) else { return problem };
-        let own = facts.stages.iter().find(|stage| Some(stage.symptom.check()) == self.check).cloned();
+        let stage_of_alias = facts.stages.iter().find(|stage| Some(stage.symptom.check()) == self.check).cloned();
         facts.older_check = self.check;
         // A deployment has failed for good, even if garbage collection has removed it.
         let is_true = |stage: &StageFacts| {
             !problem.open || stage.until.is_none() || stage.symptom.check().info().role == CheckRole::Deployment
         };
-        if let Some(stage) = own.filter(is_true) {
+        if let Some(stage) = stage_of_alias.filter(is_true) {
             problem.check = stage.symptom.check().into();
             problem.cause = stage.cause().cloned();
             facts.stages = vec![StageFacts { until: problem.until, ..stage }];
@@ -50,7 +50,7 @@ impl ProblemAlias {
 }
 
 impl Stage {
-    /// The stage as it was at the entry `at`. The record can also show what happened later.
+    /// Returns the stage as it was at the entry `at`. The record can also show what happened later.
     fn of_recorded(stage: &StageFacts, recorded: &ProblemRecord, subject: &str, at: Index) -> Self {
         // The record has the error and the place of its leading symptom only.
         let is_leading = recorded.check == stage.symptom.check();
@@ -102,7 +102,8 @@ impl Episode {
         self.id == id || self.aliases.iter().any(|alias| alias.id == id)
     }
 
-    /// Gives the episode the ID and the start of a recorded problem. `is_first` is false if it has those of another.
+    /// Gives the episode the ID and the start of a recorded problem. If it already has those of another, `is_first` is
+    /// false, and the problem becomes an alias.
     pub fn identify_as(&mut self, recorded: &ProblemRecord, older_check: Option<CheckId>, is_first: bool) {
         let id = recorded.id.clone();
         let since = recorded.since;
@@ -138,43 +139,34 @@ impl Episode {
             let known = Stage::of_recorded(stage, recorded, &facts.subject, at);
             self.note_error(&known.latest, known.since);
             // A task that fails once more has the same cause, although a replay that began late sees no loop.
-            let is_same_failure = |own: &Stage| {
-                own.latest.finding.symptom.scope().is_some()
-                    && own.latest.finding.reason.is_some()
-                    && own.latest.finding.reason == known.latest.finding.reason
+            let is_same_failure = |current: &Stage| {
+                current.latest.finding.symptom.scope().is_some()
+                    && current.latest.finding.reason.is_some()
+                    && current.latest.finding.reason == known.latest.finding.reason
             };
-            for own in self.stages.iter_mut().filter(|own| own.check() == known.check() || is_same_failure(own)) {
+            for current in
+                self.stages.iter_mut().filter(|current| current.check() == known.check() || is_same_failure(current))
+            {
                 let handover = CauseHandover {
                     stored: &known.latest.explanation,
-                    found: &own.latest.explanation,
+                    found: &current.latest.explanation,
                     since: known.latest.finding.since,
                     is_same_symptom: true,
-                    names_outside_system: own.latest.finding.clues.external.is_some(),
+                    names_outside_system: current.latest.finding.clues.external.is_some(),
                     replayed_from: Some(replayed_from),
                 };
-                own.latest.explanation = Arc::new(handover.choose());
-                own.worst.explanation = own.latest.explanation.clone();
+                current.latest.explanation = Arc::new(handover.choose());
+                current.worst.explanation = current.latest.explanation.clone();
             }
-            match self.stages.iter_mut().find(|own| own.check() == known.check()) {
-                Some(own) => own.since = known.since,
+            match self.stages.iter_mut().find(|current| current.check() == known.check()) {
+                Some(current) => current.since = known.since,
                 None => self.stages.push(known),
             }
         }
         for error in later_errors {
             self.add_error(error);
         }
-        // Another stage may have judged the act that an earlier release stored for this one.
-        let judged: Vec<_> = self
-            .stages
-            .iter()
-            .map(|stage| stage.latest.explanation.clone())
-            .filter(|one| !one.is_from_earlier_release())
-            .collect();
-        for description in self.stages.iter_mut().flat_map(|stage| [&mut stage.latest, &mut stage.worst]) {
-            if let Some(better) = judged.iter().find(|other| other.supersedes(&description.explanation)) {
-                description.explanation = better.clone();
-            }
-        }
+        self.replace_older_explanations();
         self.stages.sort_by_key(|stage| stage.since.index);
         self.was_down |= recorded.outage;
         self.has_paged |= recorded.severity == ProblemSeverity::Error;
@@ -183,6 +175,17 @@ impl Episode {
             outage.recorded.measure = outage.recorded.measure.take().or_else(|| recorded.links.lowest.clone());
             outage.recorded.fewest = WorkingCount::worse(facts.working_count.clone(), outage.recorded.fewest.take());
             outage.seen = None;
+        }
+    }
+
+    /// Replaces the cause that an earlier release stored for a stage, if another stage has judged the same act.
+    fn replace_older_explanations(&mut self) {
+        let explanations = self.stages.iter().map(|stage| stage.latest.explanation.clone());
+        let judged: Vec<_> = explanations.filter(|explanation| !explanation.is_from_earlier_release()).collect();
+        for description in self.stages.iter_mut().flat_map(|stage| [&mut stage.latest, &mut stage.worst]) {
+            if let Some(better) = judged.iter().find(|other| other.supersedes(&description.explanation)) {
+                description.explanation = better.clone();
+            }
         }
     }
 }

@@ -9,6 +9,7 @@ use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::evidence::CauseEvidence;
 
 use crate::doctor::cluster::errors::FailureReason;
+use crate::doctor::problems::facts::StageFacts;
 use crate::doctor::problems::record::ProblemRecord;
 
 /// A client checks its drivers only twice a minute, so its tasks can fail before it reports why.
@@ -20,18 +21,16 @@ pub fn add_late_reports(problems: &mut [ProblemRecord]) {
         }
     }
     for problem in problems {
-        let own: Vec<_> = problem.failing_nodes().filter_map(|node| reports.get(node)).flatten().collect();
+        let of_its_nodes: Vec<_> = problem.failing_nodes().filter_map(|node| reports.get(node)).flatten().collect();
         // Tasks end with any exit code when their driver dies, so the error of one stage speaks for the others.
-        if own.is_empty()
-            || !problem
-                .stage_facts()
-                .any(|stage| stage.details.error_kind.is_some_and(|kind| kind.reason == FailureReason::DriverDown))
-        {
+        let has_driver_error =
+            |stage: &StageFacts| stage.details.error_kind.is_some_and(|kind| kind.reason == FailureReason::DriverDown);
+        if of_its_nodes.is_empty() || !problem.stage_facts().any(has_driver_error) {
             continue;
         }
         problem.revise_stages(&|stage| {
             stage.symptom.failure()?;
-            let report = own
+            let report = of_its_nodes
                 .iter()
                 .filter(|report| are_within(REPORT_DELAY, report.act.at(), stage.since))
                 .min_by_key(|report| report.act.index)?;

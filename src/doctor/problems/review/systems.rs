@@ -50,7 +50,8 @@ impl UnexplainedRequest {
     }
 }
 
-/// A system that is down or refuses everybody also fails a request for a new name, so such an error proves nothing then.
+/// A system that is down or refuses everybody also fails a request for a new name, so such an error proves nothing
+/// then.
 pub fn weigh_failing_systems(problems: &mut [ProblemRecord]) {
     let mut requests = Vec::new();
     for problem in problems.iter() {
@@ -67,12 +68,12 @@ pub fn weigh_failing_systems(problems: &mut [ProblemRecord]) {
                 .details
                 .error_kind
                 .filter(|kind| matches!(kind.reason, FailureReason::Waiting | FailureReason::Denied))?;
-            let mut others = requests
-                .iter()
-                .filter(|other| other.kind.system() == kind.system() && other.overlaps(stage))
-                .peekable();
-            let first = *others.peek()?;
-            let fails_too = others.any(|other| other.job != first.job || other.accounts_for(kind.reason, &nodes));
+            let others: Vec<_> =
+                requests.iter().filter(|other| other.kind.system() == kind.system() && other.overlaps(stage)).collect();
+            // The system fails if two jobs have failed requests, or if one request can account for this error.
+            let first = others.first()?;
+            let fails_too =
+                others.iter().any(|other| other.job != first.job || other.accounts_for(kind.reason, &nodes));
             if fails_too { against_updates(stage, CauseEvidence::SystemFails) } else { None }
         });
     }
