@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
+use super::fault::table::is_entry;
 use super::fault::{Fault, FaultEnd, WrongCount};
 use super::mechanism::Mechanism;
 use crate::cluster::words::names::named_enum;
@@ -328,6 +329,11 @@ impl Finding {
     /// Returns the entries that play a part in the finding: its causes, its symptom, and the election before it.
     pub(crate) fn entries(&self) -> impl Iterator<Item = Index> {
         self.causes().map(|cause| &cause.at).chain([&self.at]).chain(&self.leader_change).map(|at| at.index)
+    }
+
+    /// Returns false if the finding about a count only shows that its symptom was there by its index.
+    pub(super) fn has_known_entry(&self) -> bool {
+        self.detail.is_some() || is_entry(&self.at)
     }
 
     /// Returns true if both findings say the same about one counter of their job.

@@ -5,6 +5,7 @@ use std::{fmt, io};
 use raftscope::error::Error;
 use raftscope::evidence::EvidenceError;
 use raftscope::query::history::subject::MisspeltName;
+use raftscope::replay::JsonLogWithoutBase;
 use raftscope::rows::RowError;
 
 /// Says why a command has no answer. It prints as one line: the cause, and then each hint.
@@ -17,7 +18,7 @@ pub struct CommandError {
     hints: Vec<String>,
 }
 
-/// What is wrong with an operand.
+/// What is wrong with the operands or the options.
 #[derive(Clone, Debug)]
 pub enum Mistake {
     /// There are more operands than the command takes.
@@ -32,6 +33,8 @@ pub enum Mistake {
     MisspeltInCluster { meant: String },
     /// This path holds no evidence, or does not exist.
     NotEvidence { path: String },
+    /// An option needs `--db`, which is missing.
+    MissingLedger,
 }
 
 impl CommandError {
@@ -54,6 +57,12 @@ impl CommandError {
     /// Adds a clause such as ``run `raftscope audit raft` ``.
     pub fn with_hint(mut self, hint: impl Into<String>) -> Self {
         self.hints.push(hint.into());
+        self
+    }
+
+    /// Adds a hint before all others.
+    pub fn with_first_hint(mut self, hint: String) -> Self {
+        self.hints.insert(0, hint);
         self
     }
 
@@ -82,6 +91,12 @@ impl<E: Into<Error>> From<E> for CommandError {
         };
         let boxed = match boxed.downcast::<MisspeltName>() {
             Ok(name) => return without_hints(name.error, Some(Mistake::MisspeltInCluster { meant: name.meant })),
+            Err(boxed) => boxed,
+        };
+        let boxed = match boxed.downcast::<JsonLogWithoutBase>() {
+            Ok(log) => {
+                return without_hints(Error::OutOfEvidence(log.reason), None).with_hint(JsonLogWithoutBase::ADVICE);
+            }
             Err(boxed) => boxed,
         };
         let mistake = match boxed.downcast_ref() {

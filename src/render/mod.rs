@@ -1,8 +1,9 @@
-//! Writes rows and documents as a table, JSON, NDJSON or CSV.
+//! Writes answers as cards, and rows and documents as a table, JSON, NDJSON or CSV.
 //!
 //! A command declares each field of its rows once, as a [`Field`] with a heading, a key and a cell. `table/`, `json.rs`
-//! and `csv.rs` write the formats, and `Style` holds the output options. `text.rs` wraps text and makes untrusted text
-//! safe to display. This module does not know what the rows mean.
+//! and `csv.rs` write the formats, and `Style` holds the output options. All other text is a card from `card/`.
+//! `text.rs` makes untrusted text safe to display, and `wrap.rs` decides where a line may break. This module does not
+//! know what the answers mean.
 
 use std::cell::LazyCell;
 use std::collections::HashMap;
@@ -18,12 +19,15 @@ use crate::error::Error;
 use crate::support::jq::Program;
 use crate::types::Term;
 
+#[doc(hidden)]
+pub mod card;
 pub mod csv;
 mod json;
 #[doc(hidden)]
 pub mod metrics;
 pub mod table;
 pub mod text;
+mod wrap;
 
 pub use crate::compat::render::*;
 pub use json::{JsonWriter, document};
@@ -74,14 +78,12 @@ pub struct Field<R: ?Sized> {
 impl<R: ?Sized> Field<R> {
     /// Creates a field that is left-aligned in a table.
     pub const fn text(heading: &'static str, key: &'static str) -> Self {
-        Field { heading: Heading { text: heading, is_number: false, is_spare: false }, key, cell: None, clip: None }
+        Field { heading: Heading::text(heading), key, cell: None, clip: None }
     }
 
     /// Creates a field that is right-aligned in a table.
     pub const fn number(heading: &'static str, key: &'static str) -> Self {
-        let mut field = Field::text(heading, key);
-        field.heading.is_number = true;
-        field
+        Field { heading: Heading::number(heading), key, cell: None, clip: None }
     }
 
     /// Creates a field that CSV has, but tables leave out.
@@ -101,7 +103,7 @@ impl<R: ?Sized> Field<R> {
         self
     }
 
-    /// Lets [`RowWriter::on_one_line`] shorten the cells of this field.
+    /// Lets a narrow terminal shorten the long names in this field.
     #[doc(hidden)]
     pub const fn clipped(mut self, clip: Clip) -> Self {
         self.clip = Some(clip);
@@ -147,15 +149,28 @@ pub struct Cell {
     /// A terminal shows this as a time of day instead of `text`, and prints the date on its own line whenever it
     /// changes.
     time: Option<Timestamp>,
+    is_starred: bool,
 }
 
 impl Cell {
     pub fn toned(text: impl ToString, tone: Tone) -> Self {
-        Cell { text: text.to_string(), tone, time: None }
+        Cell { text: text.to_string(), tone, ..Cell::default() }
     }
 
     pub fn time(time: Option<Timestamp>) -> Self {
-        Cell { text: time.map(|time| times::rfc3339(time, Some(3))).unwrap_or_default(), tone: Tone::Plain, time }
+        Cell { text: time.map(|time| times::rfc3339(time, Some(3))).unwrap_or_default(), time, ..Cell::default() }
+    }
+
+    /// Makes a terminal show this time in place of the text, as for [`Cell::time`].
+    #[doc(hidden)]
+    pub fn at(self, time: Option<Timestamp>) -> Self {
+        Cell { time, ..self }
+    }
+
+    /// Puts a `*` after the text. It goes into the gap between the columns, so that digits stay aligned.
+    #[doc(hidden)]
+    pub fn starred(self) -> Self {
+        Cell { is_starred: true, ..self }
     }
 
     /// Creates the cell for a term. It is empty for the term 0, which an entry in a JSON log has if its term is
@@ -193,8 +208,9 @@ impl<'w, R: JsonRow + ?Sized> RowWriter<'w, R> {
                 Target::Csv(Box::new(csv::CsvRows::new(keys, out)))
             }
             Format::Table => {
-                let headings = fields.iter().filter(|field| field.is_in_table()).map(|field| field.heading);
-                Target::Table(table::Table::new(style, headings.collect(), out))
+                let shown = fields.iter().filter(|field| field.is_in_table());
+                let table = table::Table::new(style, shown.clone().map(|field| field.heading).collect(), out);
+                Target::Table(table.with_clips(shown.map(|field| field.clip)))
             }
             _ => Target::Json(json::JsonRows::new(style, out)),
         };
@@ -205,8 +221,7 @@ impl<'w, R: JsonRow + ?Sized> RowWriter<'w, R> {
     #[doc(hidden)]
     pub fn on_one_line(mut self, width: Option<usize>) -> Self {
         if let Target::Table(table) = &mut self.target {
-            let shown = self.fields.iter().filter(|field| field.is_in_table());
-            table.keep_on_one_line(width, shown.map(|field| field.clip));
+            table.keep_on_one_line(width);
         }
         self
     }

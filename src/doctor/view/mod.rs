@@ -2,8 +2,10 @@
 
 pub mod attribution;
 mod brevity;
+pub mod clock;
 pub mod command_source;
 pub mod ending;
+mod filtering;
 pub mod gate_verdict;
 pub mod incident;
 pub mod lookup;
@@ -11,7 +13,8 @@ pub mod next;
 mod plain_facts;
 #[cfg(feature = "live")]
 mod quotes;
+mod reason;
 pub mod repeats;
 pub mod report;
-pub mod screen;
 pub mod summary;
+pub mod totals;

@@ -11,6 +11,7 @@ mod folders;
 mod guidance;
 #[cfg(unix)]
 mod help_examples;
+mod hints;
 #[cfg(unix)]
 mod interrupted;
 mod job_operand;
@@ -25,3 +26,4 @@ mod reference;
 mod suggestions;
 pub mod terminal;
 mod usage;
+mod whole_words;

@@ -15,6 +15,7 @@ use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 
 use crate::support::archives::unpack_into;
 use crate::support::commands::{copy_tree, fixture, run_to};
+use crate::support::files::repository_files;
 use crate::support::run::raftscope;
 use crate::support::source::read_code;
 
@@ -22,34 +23,18 @@ fn root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// The files below these folders that have one of these extensions.
-fn files_below(folders: &[&str], extensions: &[&str]) -> Vec<PathBuf> {
-    let mut folders: Vec<_> = folders.iter().map(|folder| root().join(folder)).collect();
-    let mut files = Vec::new();
-    while let Some(folder) = folders.pop() {
-        for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
-            if path.is_dir() {
-                folders.push(path);
-            } else if extensions.iter().any(|wanted| path.extension().unwrap_or_default() == *wanted) {
-                files.push(path);
-            }
-        }
-    }
-    files.sort();
-    files
-}
-
 /// README.md, CONTRIBUTING.md and every page below `docs/`.
 fn manual() -> Vec<PathBuf> {
-    let mut pages = files_below(&["docs"], &["md"]);
+    let mut pages = repository_files(&["docs"], &["md"]);
     pages.splice(0..0, ["README.md", "CONTRIBUTING.md"].map(|page| root().join(page)));
     pages
 }
 
 /// The manual, the changelog, and the pages that describe single folders.
 fn all_pages() -> Vec<PathBuf> {
-    let others = ["CHANGELOG.md", "fuzz/README.md", "nomad-restart/README.md"].map(|page| root().join(page));
-    [manual(), others.to_vec(), files_below(&["deploy", "fixtures"], &["md"])].concat()
+    let others = ["CHANGELOG.md", "fuzz/README.md", "nomad-restart/README.md", "nomad-restart/REFERENCE.md"]
+        .map(|page| root().join(page));
+    [manual(), others.to_vec(), repository_files(&["deploy", "fixtures"], &["md"])].concat()
 }
 
 fn read(page: &str) -> String {
@@ -197,8 +182,8 @@ fn examples() -> Vec<Example> {
 
 /// The program reads the arguments in their order, so it prints the help only if all before `--help` are valid.
 fn parses(arguments: &[String]) -> bool {
-    let own = arguments.iter().map(String::as_str).take_while(|word| *word != "--");
-    raftscope(own.chain(["--help"])).code == 0
+    let before_separator = arguments.iter().map(String::as_str).take_while(|word| *word != "--");
+    raftscope(before_separator.chain(["--help"])).code == 0
 }
 
 #[test]
@@ -263,9 +248,8 @@ fn every_example_that_needs_no_cluster_gets_an_answer() {
         if !is_complete || !runs_alone(&arguments) {
             continue;
         }
-        // These pages write a ledger of another cluster than the scene's, except in the nightly audit.
-        let has_own_ledger = ["README.md", "docs/counts.md"].iter().any(|name| page == root().join(name))
-            && !arguments.iter().any(|word| word == "$NOMAD_DATA");
+        // These pages write a ledger of another cluster than the scene's.
+        let has_own_ledger = ["README.md", "docs/counts.md"].iter().any(|name| page == root().join(name));
         let in_scene = |word: &String| match word.strip_prefix("fixtures/") {
             Some(name) => fixture(name),
             None if has_own_ledger && word == "ledger.db" => "own-ledger.db".to_owned(),
@@ -335,7 +319,7 @@ fn links(text: &str) -> Vec<String> {
 }
 
 fn has_anchor(file: &Path, anchor: &str) -> bool {
-    anchor.is_empty() || anchors(&fs::read_to_string(file).unwrap()).iter().any(|own| own == anchor)
+    anchor.is_empty() || anchors(&fs::read_to_string(file).unwrap()).iter().any(|heading| heading == anchor)
 }
 
 #[test]
@@ -354,7 +338,7 @@ fn every_link_leads_to_its_file_and_heading() {
         }
     }
     assert!(broken.is_empty(), "these links are broken:\n{}", broken.join("\n"));
-    for file in files_below(&["docs"], &["md", "png"]) {
+    for file in repository_files(&["docs"], &["md", "png"]) {
         assert!(linked.contains(&file.canonicalize().unwrap()), "no page links to {}", file.display());
     }
 }
@@ -373,7 +357,7 @@ fn every_file_that_the_manual_names_exists() {
 
 /// The source of the program as one line. Strings that continue on the next line are joined.
 fn source_text() -> String {
-    let files = files_below(&["src", "engine/src", "client/src"], &["rs"]);
+    let files = repository_files(&["src", "engine/src", "client/src"], &["rs"]);
     let files = files.iter().filter(|file| !file.ends_with("tests.rs"));
     let text: String = files.map(|file| read_code(file)).collect();
     text.split_whitespace().filter(|word| *word != "\\").collect::<Vec<_>>().join(" ")
@@ -399,7 +383,7 @@ fn every_message_of_the_troubleshooting_page_is_in_the_program() {
 #[test]
 fn the_alert_rules_agree_with_the_manual_and_the_program() {
     let rules: serde_json::Value = serde_saphyr::from_str(&read("deploy/prometheus/raftscope.rules.yml")).unwrap();
-    let page = read("docs/recorder.md");
+    let page = read("docs/alerts.md");
     let help = raftscope(["help", "doctor"]).expect_code(0).stdout;
     let rules = rules["groups"][0]["rules"].as_array().unwrap();
     let alerts: Vec<_> = rules.iter().filter(|rule| rule["alert"].is_string()).collect();

@@ -10,12 +10,13 @@ use std::path::Path;
 
 use clap::Args;
 use raftscope::audit::answer::json::AnswerJson;
-use raftscope::audit::report::{AuditVerdict, FailOn};
+use raftscope::audit::report::AuditVerdict;
 use raftscope::cluster::words::{counted, times};
 use raftscope::doctor::{DoctorReport, Problem};
 use raftscope::error::Error;
 use raftscope::query::history::{ActHistory, Wanted};
 use raftscope::render::Format;
+use raftscope::render::card::{Card, Value};
 use raftscope::replay::Replay;
 use raftscope::replay::clock::EntryTime;
 use raftscope::rows::LogBodies;
@@ -26,7 +27,7 @@ use raftscope::support::shell;
 use serde::Serialize;
 
 use super::audit::text;
-use super::doctor::text::ProblemText;
+use super::doctor::cards::DiagnosisCards;
 use crate::cli::args::invocation::{Invocation, OptionId};
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::paths::PathArg;
@@ -81,7 +82,7 @@ impl FrontPage {
             let answer = AuditAnswer::of_nothing(&path)?;
             match self.output.style.format {
                 Format::Table => {
-                    self.output.ready_text(&text::report(&answer, FailOn::default(), false, &self.output.style))?;
+                    self.output.cards(&text::report(&answer, text::TextOptions::default()))?;
                 }
                 _ => self.output.document(&AnswerJson::new(&answer))?,
             }
@@ -110,35 +111,43 @@ impl FrontPage {
                 incidents: doctor_report.listed_incidents(),
             })?;
         } else if !(reporter.is_quiet() && verdict == AuditVerdict::Clean) {
-            self.output.text(&heading(&path, &replay, &answer, &doctor_report)?)?;
-            self.print_problems(doctor_report, diagnosis.unlisted, &answer)?;
+            let mut cards = vec![heading(&path, &replay, &answer, &doctor_report)?];
+            cards.extend(problem_cards(doctor_report, diagnosis.unlisted, &answer, reporter.is_verbose()));
+            self.output.cards(&cards)?;
             self.print_changes_of_log(history, &replay)?;
-            self.output.ready_text(&next_commands(&path, &replay, &answer))?;
+            self.print_next(&next_commands(&path, &replay, &answer))?;
             pipe::explain_suggestions(&path, reporter);
         }
         Ok(source.exit(verdict))
     }
 
-    /// Prints the headlines of the open incidents, and then the audit. The filter has removed `unlisted` open problems.
-    fn print_problems(&self, mut report: DoctorReport, unlisted: usize, audit: &AuditAnswer) -> Result<(), Error> {
-        // The audit explains wrong counts in full.
-        report.problems.retain(|problem| problem.check != Problem::WRONG_COUNT);
-        let mut page = ProblemText::new(&report, &self.output.style);
-        page.headlines(&report.incidents(true), "`raftscope doctor`");
-        let overview =
-            text::overview(audit, report.totals().open_words_with_incidents().as_deref(), &self.output.style);
-        self.output.ready_text(&(page.text + &overview))?;
-        // The overview has counted the wrong counts outside the filter.
-        let unlisted = unlisted.saturating_sub(audit.report().wrong_outside_filter.len());
-        if unlisted > 0 {
-            self.output.text(&format!("Not listed: {}.", counted(unlisted, "open problem")))?;
+    fn print_next(&self, commands: &[String]) -> Result<(), Error> {
+        let mut card = Card::new("Next:");
+        for command in commands {
+            card.sentences(Value::command(command));
         }
-        Ok(())
+        self.output.cards(&[Card::blank_line(), card])
     }
 }
 
+/// Returns the headlines of the open incidents, and then the audit. The filter has removed `unlisted` open problems.
+fn problem_cards(mut report: DoctorReport, unlisted: usize, audit: &AuditAnswer, is_verbose: bool) -> Vec<Card> {
+    // The audit explains wrong counts in full.
+    report.problems.retain(|problem| problem.check != Problem::WRONG_COUNT);
+    let mut cards = vec![DiagnosisCards::new(&report, false).overview()];
+    cards.extend(text::overview(audit, report.totals().open_words().as_deref(), is_verbose));
+    // The audit's totals, which are the last card, have counted the wrong counts outside the filter.
+    let unlisted = unlisted.saturating_sub(audit.report().wrong_outside_filter.len());
+    if unlisted > 0
+        && let Some(totals) = cards.last_mut()
+    {
+        totals.sentences(format!("Not listed: {}.", counted(unlisted, "open problem")));
+    }
+    cards
+}
+
 /// Says what the path holds, and where it ends.
-fn heading(path: &Path, replay: &Replay, audit: &AuditAnswer, report: &DoctorReport) -> Result<String, Error> {
+fn heading(path: &Path, replay: &Replay, audit: &AuditAnswer, report: &DoctorReport) -> Result<Card, Error> {
     let shown = pipe::heading(path);
     let end = replay.range.1;
     let time = EntryTime::at(&*replay.evidence.log, end)?.map(|at| format!(", {}", times::of_entry(at)));
@@ -147,14 +156,17 @@ fn heading(path: &Path, replay: &Replay, audit: &AuditAnswer, report: &DoctorRep
         (None, Some(_)) => "the printed state",
         (None, None) => "a snapshot of the state",
     };
-    Ok(format!("{shown}: {what} of a Nomad server, up to entry {end}{}\n\n", time.unwrap_or_default()))
+    Ok(Card::new(format!("{shown}: {what} of a Nomad server, up to entry {end}{}", time.unwrap_or_default())))
 }
 
-fn next_commands(path: &Path, replay: &Replay, audit: &AuditAnswer) -> String {
+fn next_commands(path: &Path, replay: &Replay, audit: &AuditAnswer) -> Vec<String> {
     let shown = shell::quote(&path.to_string_lossy()).into_owned() + &shell::backup_options(&replay.evidence);
-    let guilty_entry = audit.report().faults.iter().find(|fault| fault.wrong_now).map(|fault| fault.since.at.index);
-    let why = guilty_entry.map(|index| format!("  raftscope why {index} {shown}\n")).unwrap_or_default();
-    format!(
-        "\nNext:\n{why}  raftscope doctor {shown}\n  raftscope history {shown}\n  raftscope report -o report.html {shown}\n  raftscope --help\n"
-    )
+    let mut commands = Vec::new();
+    if let Some(fault) = audit.report().faults.iter().find(|fault| fault.wrong_now) {
+        commands.push(format!("raftscope why {} {shown}", fault.since.at.index));
+    }
+    commands
+        .extend(["doctor", "history", "report -o report.html"].map(|command| format!("raftscope {command} {shown}")));
+    commands.push("raftscope --help".to_owned());
+    commands
 }

@@ -33,6 +33,7 @@ use crate::cli::args::source::{EvidenceSource, ReplayRequest, SourceRequest};
 use crate::cli::error::CommandError;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
+use crate::cli::output::pager;
 use crate::cli::output::terminal::{self, Reporter};
 
 mod columns;
@@ -57,8 +58,8 @@ const OPERANDS: &str = "JOB selects one job and its children, as in `web` or `sh
                         directory, a copy of its log or a log in JSON; \
                         it defaults to the current directory";
 
-const STATUS_NOTE: &str = "the filter on status matches only the status that an entry carries for a job, and not a \
-                           change such as running → dead; `raftscope timeline` filters by the status after each entry";
+const STATUS_NOTE: &str = "status= matches only the status that an entry carries; for the status after each entry, use \
+                           `raftscope timeline`";
 
 /// Print the decoded entries of the log.
 #[derive(Args, Debug)]
@@ -412,7 +413,8 @@ impl<'p> Pass<'p> {
     fn print_waiting_rows(&mut self) -> Result<(), CommandError> {
         let Some(WaitingRows { rows, heading }) = self.waiting.take() else { return Ok(()) };
         if let Some(heading) = heading {
-            self.command.output.text(&heading)?;
+            self.command.output.caption(heading)?;
+            pager::open_at_next(counts::MARK);
         }
         Ok(rows.iter().try_for_each(|row| self.out.row(row))?)
     }

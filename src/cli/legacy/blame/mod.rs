@@ -10,6 +10,8 @@ use raftscope::entry::message_type::short;
 use raftscope::fsm::row::Children;
 use raftscope::fsm::state::State;
 use raftscope::query::filter::JobFact;
+use raftscope::render::card::Card;
+use raftscope::render::table::Clip;
 use raftscope::render::{Cell, Field, Format, Tone};
 use raftscope::run::replaying;
 use raftscope::types::{JobKey, suggest};
@@ -36,8 +38,10 @@ static FIELDS: &[Field<CountUnit>] = &[
         .shown(|unit| if unit.change < 0 { Cell::toned("-1", Tone::Bad) } else { "+1".into() }),
     Field::number("Index", "index"),
     Field::number("Term", "term").spare(),
-    Field::text("Entry", "entry").shown(|unit| short(&unit.at.entry).into()),
-    Field::text("Child", "child").shown(|unit| unit.child.as_deref().unwrap_or("not known").into()),
+    Field::text("Entry", "entry").spare().shown(|unit| short(&unit.at.entry).into()),
+    Field::text("Child", "child")
+        .clipped(Clip::Middle)
+        .shown(|unit| unit.child.as_deref().unwrap_or("not known").into()),
     Field::text("Child now", "child_status").shown(|unit| match (&unit.child, &unit.child_status) {
         (_, Some(status)) => status.as_str().into(),
         (Some(_), None) => Cell::toned("(gone)", Tone::Dim),
@@ -133,7 +137,8 @@ impl BlameCommand {
             return Ok(self.output.document(&BlameDocument { schema_version: 1, namespace, job, children, units })?);
         }
         if self.output.style.format == Format::Table {
-            self.output.text(&format!("{parent}: {}\n\n", children.map_or("no children counts".into(), counts)))?;
+            let counts = children.map_or("no children counts".into(), counts);
+            self.output.caption(Card::new(format!("{parent}: {counts}")))?;
         }
         Ok(self.output.rows(FIELDS).write_all(units)?)
     }

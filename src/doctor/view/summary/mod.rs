@@ -1,15 +1,16 @@
 //! What to say of a job, a node or a volume apart from its problems.
 //!
-//! `words.rs` turns its [`HealthStatus`] into a sentence, and `condition.rs` reduces it to one word.
+//! `words.rs` turns its [`HealthStatus`] into [`StatusWords`], and `condition.rs` reduces it to one word.
 
 mod condition;
+mod status_words;
 mod words;
 
 use crate::doctor::status::{HealthStatus, derive};
 
 use jiff::Timestamp;
 
-use super::incident::ViewClock;
+use super::clock::ViewClock;
 use super::plain_facts::{PlainFact, PlainFactKind};
 use super::report::DoctorReport;
 use crate::cluster::acts::Subject;
@@ -20,6 +21,7 @@ use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::types::terms::ProblemObject;
 pub use condition::JobCondition;
+pub use status_words::{StatusDetail, StatusWords};
 
 /// What is true of the object that somebody asked about.
 pub(crate) struct StatusSummary {
@@ -35,8 +37,8 @@ pub(crate) struct StatusSummary {
 }
 
 impl StatusSummary {
-    /// `status` is `None` if the object has never been in the state. `None` if the subject has no status summary of its
-    /// own.
+    /// Returns `None` if there is nothing to say about such a subject. `status` is `None` if the object has never been
+    /// in the state.
     pub(crate) fn new(subject: Subject, status: Option<HealthStatus>) -> Option<Self> {
         let is_known = status.is_some() || matches!(subject, Subject::Job(_) | Subject::Node(..) | Subject::Token(..));
         let summary =
@@ -66,7 +68,7 @@ impl StatusSummary {
     }
 
     fn is_examined(&self) -> bool {
-        !matches!(&self.subject, Subject::Object(object) if !super::report::is_examined(object.kind))
+        !matches!(&self.subject, Subject::Object(object) if !super::filtering::is_examined(object.kind))
     }
 
     /// Adds the status summary to a report that has the problems of this object alone. `has_all_problems` is false if a
@@ -93,11 +95,11 @@ impl StatusSummary {
             report.answer.routine_fact = stop.map(|fact| fact.text.clone());
         }
         if !is_clear && report.answer.standing.is_some() && report.problems.iter().all(|problem| !problem.open) {
-            report.answer.summary = Some(self.sentence_without_all_clear(clock));
+            report.answer.set_status(self.words_without_all_clear(clock));
         }
         if is_clear || is_idle || !report.is_examined {
             let since = self.healthy_since(report);
-            report.answer.summary = Some(self.sentence(since, clock));
+            report.answer.set_status(self.words(since, clock));
             report.answer.healthy_since =
                 if matches!(self.status, Some(HealthStatus::Unrecorded { .. })) { None } else { since };
         }
@@ -117,8 +119,12 @@ impl StatusSummary {
             (Some(problem), Some(HealthStatus::Parent(parent))) => {
                 report.answer.do_facts_answer |=
                     parent.revived.as_ref().is_some_and(|runs| problem.evidence.jobs.contains(&runs.example.id));
-                report.answer.facts.extend(parent.revival(report.clock()).map(|clause| capitalized(&clause) + "."));
-                report.answer.facts.extend(parent.outlook(self.scheduled, report.clock()));
+                if let Some(clause) = parent.revival(report.clock()) {
+                    report.answer.facts.push(capitalized(&clause) + ".");
+                }
+                if let Some(sentence) = parent.outlook(self.scheduled, report.clock()) {
+                    report.answer.facts.push(sentence);
+                }
             }
             (Some(_), Some(HealthStatus::Revived(run))) => {
                 report.answer.facts.push(format!("{} {}.", run.id, words::revival(run, report.clock())));
@@ -133,7 +139,7 @@ impl StatusSummary {
         }
     }
 
-    /// The end of the object's last outage or problem, if it is healthy now or an older ledger shows no problem.
+    /// Returns the end of the object's last outage or problem, if it is healthy now or an older ledger shows no problem.
     fn healthy_since(&self, report: &DoctorReport) -> Option<Mark> {
         let since = match self.status.as_ref()? {
             HealthStatus::Working(working) if working.is_steady(report.at) => working.since,
@@ -142,10 +148,10 @@ impl StatusSummary {
             HealthStatus::Unrecorded { since } => *since,
             _ => return None,
         };
-        let own = report.problems.iter().filter(|problem| match self.subject {
+        let problems = report.problems.iter().filter(|problem| match self.subject {
             Subject::Job(_) => problem.is_of_job(),
             _ => problem.object_kind == ProblemObject::Node,
         });
-        Some(own.filter_map(|problem| problem.until).fold(since, Mark::max_by_entry))
+        Some(problems.filter_map(|problem| problem.until).fold(since, Mark::max_by_entry))
     }
 }

@@ -43,6 +43,8 @@ pub fn text(page: &str) -> String {
         }
     }
     // What is linked or printed as code is a part of its sentence.
+    static WORD: LazyLock<Regex> = LazyLock::new(|| Regex::new(r#"<span class="word">([^<]*)</span>"#).unwrap());
+    rest = WORD.replace_all(&rest, "$1").into_owned();
     for tag in ["</a>", "<code>", "</code>"] {
         rest = rest.replace(tag, "");
     }
@@ -70,7 +72,10 @@ pub fn passages_with(page: &str, word: &str) -> String {
     static INVISIBLE: LazyLock<Regex> =
         LazyLock::new(|| Regex::new(r"(?s)<script.*?</script>|<style.*?</style>").unwrap());
     static BLOCK: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(r"</?(p|li|tr|h[1-6]|title|text|div|summary|dt|caption|section|svg)( [^>]*)?>").unwrap()
+        Regex::new(
+            r#"</?(p|li|tr|h[1-6]|title|text|div|summary|dt|caption|section|svg)( [^>]*)?>|<span class="fact[^>]*>"#,
+        )
+        .unwrap()
     });
 
     let mut found: Vec<String> = Vec::new();
@@ -114,10 +119,21 @@ fn the_page_says_what_the_audit_says_and_links_to_the_entries() {
     let page = page(0, &fixture("horizontal_hey"), &[]);
     let text = text(&page);
     let audit = run_to(1, &["audit", &fixture("horizontal_hey")]).stdout;
-    let audit = audit.trim_start_matches("✗ horizontal_hey: ").replace('`', "");
-    let audit = audit.split_whitespace().collect::<Vec<_>>().join(" ");
-    for sentence in audit.split_inclusive(". ") {
-        assert!(text.contains(sentence.trim().trim_end_matches('.')), "{sentence}\nis not on the page");
+    let facts = audit.lines().filter_map(|line| line.trim().split_once(": "));
+    let facts: Vec<_> = facts.filter(|(label, _)| ["Cause", "Bug", "Repair", "Note"].contains(label)).collect();
+    assert!(facts.len() >= 3, "{audit}");
+    for (label, value) in facts {
+        assert_eq!(
+            text.matches(&format!("{label}: {}", value.replace('`', ""))).count(),
+            1,
+            "{label}: {value}\n{text}"
+        );
+    }
+    let rows = audit.lines().filter(|line| line.contains("child registered"));
+    let rows: Vec<_> = rows.map(|row| row.replace(['>', '*'], "").replace('-', "−")).collect();
+    assert!(rows.len() >= 3, "{audit}");
+    for row in rows {
+        assert!(text.contains(&row.split_whitespace().collect::<Vec<_>>().join(" ")), "{row}\nis not on the page");
     }
     snapshot!(
         ["boltdb", "Should be", "−18", "1.0.5", "3045 ", "1561", "1609:", "entry 1609", "periodic-1610940918 was"]
@@ -226,6 +242,22 @@ fn a_filter_draws_the_parents_that_it_names() {
             .map(|word| passages_with(&page, word).lines().next().unwrap().to_owned())
             .join("\n")
     );
+}
+
+#[test]
+fn a_fault_is_told_once_and_no_section_is_empty() {
+    let (_dir, path) = log_of("etl");
+    let page = page(0, &path, &["--rules", "1.0.4"]);
+    let text = text(page.split_once("<body>").unwrap().1);
+    assert_eq!(text.matches("nomad system reconcile summaries").count(), 1, "{text}");
+    assert!(!text.contains('`'), "{text}");
+    assert!(page.find("<nav>").unwrap() < page.find("<h1").unwrap());
+    for section in ["incidents", "impact"] {
+        assert!(
+            !page.contains(&format!("\"#{section}\"")) && !page.contains(&format!("id=\"{section}\"")),
+            "{section}"
+        );
+    }
 }
 
 #[test]
@@ -363,11 +395,8 @@ fn a_long_log_makes_no_large_page_and_what_is_thinned_is_told() {
     let says = |words: &str| text.contains(words);
     assert!(says("are simplified") && says("prints every change."), "{}", &text[..1000]);
     let at = history.planted().unwrap().index;
-    // If the count goes negative at once, the explanation refers to the entry in the line before it.
-    let last_named =
-        text.split_once("This entry registered the child").and_then(|(start, _)| start.rsplit_once("entry "));
-    let refers_to_it = last_named.is_some_and(|(_, entry)| entry.starts_with(&format!("{at} (term ")));
-    assert!(refers_to_it || says(&format!("Entry {at} registered the child")), "the page does not blame entry {at}");
+    let row = passages_with(&page, "child registered as \"running\"");
+    assert!(row.starts_with(&format!("{at} ")), "the page does not blame entry {at}: {row}");
     assert!(page.contains(&format!("id=\"entry-{at}\"")), "the page does not explain entry {at}");
 }
 

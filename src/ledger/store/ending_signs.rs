@@ -1,0 +1,141 @@
+//! Searches the ledger for the evidence that ends a problem, such as a later run that succeeded.
+//!
+//! In each query, `?1` is the entry after which to search, and `?2` and `?3` are the namespace and the ID of the job.
+
+use std::sync::LazyLock;
+
+use rusqlite::{Connection, Result};
+
+use super::snapshot::BEGINS_REPLAY;
+use super::sql::{CachedQueries, ReadColumns, values};
+use super::{NEVER, states};
+use crate::doctor::{EndingSign, ProblemRecord};
+use crate::types::Index;
+
+/// The reasons for an idle job that prove a stop. A job that is merely gone may have been collected while it had failed.
+const STOP_REASONS: &str =
+    "'stopped', 'purged', 'scaled_to_zero', 'group_scaled_to_zero', 'registered_with_zero', 'has_zero'";
+
+/// An idle job counts as free of problems only if the ledger knows why it is idle.
+static NO_PROBLEM_AFTER_GAP: LazyLock<String> = LazyLock::new(|| {
+    format!(
+        "SELECT min(idx) FROM snapshot JOIN health USING (idx)
+          WHERE idx > ?1 AND {BEGINS_REPLAY} AND object_kind = 'job' AND namespace = ?2 AND object = ?3
+            AND condition NOT IN ('degraded', 'failed', 'ended')
+            AND (facts ->> '$.idle.reason' IS NULL
+                 OR facts ->> '$.idle.reason' IN ({STOP_REASONS}, 'collected', 'without_nodes'))"
+    )
+});
+
+const JOB_STARTED: &str = "
+    SELECT min(idx) FROM health
+     WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3 AND condition != 'idle'";
+
+/// A snapshot does not show why a job is gone, even if the job has a row of health there. If the ledger has all entries
+/// before that snapshot, and nobody has changed the job in them, it was collected and not stopped.
+static JOB_STOPPED: LazyLock<String> = LazyLock::new(|| {
+    format!(
+        "SELECT min(idx) FROM (
+            SELECT min(idx) AS idx FROM health
+             WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3 AND condition = 'idle'
+               AND facts ->> '$.idle.reason' IN ({STOP_REASONS})
+             UNION ALL
+            SELECT min(idx) FROM snapshot
+              WHERE idx > ?1 AND {BEGINS_REPLAY} AND NOT EXISTS (
+                   SELECT 1 FROM job_row
+                    WHERE job_row.idx = snapshot.idx AND namespace = ?2 AND job = ?3 AND status NOT NULL)
+               AND (idx >= (SELECT min(first_idx) FROM gap WHERE last_idx > ?1) OR idx >= (
+                    SELECT min(idx) FROM event
+                     WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND job = ?3 AND object IS NULL
+                       AND scope = 'cluster')))"
+    )
+});
+
+/// A batch job has no number of wanted allocations, and works as soon as it is under way again.
+const JOB_WORKS: &str = "
+    SELECT min(idx) FROM health
+     WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3
+       AND (condition IN ('working', 'succeeded', 'parent') OR condition = 'running' AND wanted IS NULL)";
+
+/// With `?4`, only a version of a batch job counts. A job that is registered again after its removal is new too.
+const NEW_VERSION: &str = "
+    SELECT min(idx) FROM (SELECT idx, type, version, lag(version) OVER (ORDER BY idx, id) AS earlier
+                            FROM job_row WHERE namespace = ?2 AND job = ?3)
+     WHERE idx > ?1 AND version NOT NULL AND version IS NOT earlier AND (NOT ?4 OR type IN ('batch', 'sysbatch'))";
+
+/// `?4` is the entry of the job's next version. A version that a rollback made counts once somebody has submitted it.
+const VERSION_ACCEPTED: &str = "
+    SELECT min(idx) FROM health
+     WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3 AND condition = 'working'
+       AND (facts ->> '$.working.is_resubmitted' OR idx >= ?4 AND facts ->> '$.working.rollback' IS NULL)";
+
+/// Finds the success that follows `?5` others. A run that is older than the failed run `?4` does not count.
+const RUNS_SUCCEEDED: &str = "
+    WITH run (job, launch) AS MATERIALIZED (
+        SELECT job, min(idx) FROM job_row WHERE namespace = ?2 AND parent = ?3 GROUP BY job)
+    SELECT min(idx) FROM health JOIN run ON object = job
+     WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND condition = 'succeeded'
+       AND facts ->> '$.ended.at.index' > ?1 AND launch >= coalesce((SELECT launch FROM run WHERE job = ?4), 0)
+     GROUP BY object ORDER BY 1 LIMIT 1 OFFSET ?5";
+
+/// Finds each change of the servers, with the sum of the changes in voters so far. A new server gets its vote in an
+/// entry that adds no address. Before Nomad 1.3, whose entries have no times, it had the vote at once.
+const VOTER_CHANGES: &str = "
+    SELECT idx, sum(CASE WHEN removed THEN -removed WHEN added THEN appended_at IS NULL ELSE 1 END) OVER (ORDER BY idx)
+      FROM (SELECT idx, json_array_length(facts, '$.details.added') AS added,
+                   json_array_length(facts, '$.details.removed') AS removed
+              FROM event WHERE idx > ?1 AND verb IN ('servers', 'servers_changed'))
+      JOIN entry USING (idx) ORDER BY idx";
+
+/// Returns the first entry after `after` that has this sign. For [`EndingSign::AnyState`], that is the next entry,
+/// whether or not the ledger has its state.
+pub(crate) fn find(
+    conn: &Connection,
+    sign: EndingSign,
+    problem: &ProblemRecord,
+    after: Index,
+) -> Result<Option<Index>> {
+    let ProblemRecord { namespace, object: job, .. } = problem;
+    match sign {
+        EndingSign::AnyState => Ok(Some(after.next())),
+        EndingSign::Gap => states::next_discontinuity(conn, after),
+        EndingSign::NoProblemAfterGap => conn.find_index(&NO_PROBLEM_AFTER_GAP, values![after, namespace, job]),
+        EndingSign::Restore => states::first_restored_state(conn, after.next()..=NEVER),
+        EndingSign::JobStarted => conn.find_index(JOB_STARTED, values![after, namespace, job]),
+        EndingSign::JobStopped => conn.find_index(&JOB_STOPPED, values![after, namespace, job]),
+        EndingSign::JobWorks => conn.find_index(JOB_WORKS, values![after, namespace, job]),
+        EndingSign::NewVersion => conn.find_index(NEW_VERSION, values![after, namespace, job, false]),
+        EndingSign::NewBatchVersion => conn.find_index(NEW_VERSION, values![after, namespace, job, true]),
+        EndingSign::VersionAccepted => {
+            let new_version = find(conn, EndingSign::NewVersion, problem, after)?;
+            conn.find_index(VERSION_ACCEPTED, values![after, namespace, job, new_version])
+        }
+        EndingSign::RunsSucceeded(count) => {
+            let failed_run = problem.evidence.jobs.first();
+            conn.find_index(RUNS_SUCCEEDED, values![after, namespace, job, failed_run, count.saturating_sub(1)])
+        }
+        EndingSign::VotersRestored => {
+            let changes = conn.rows(VOTER_CHANGES, values![after], |row| Ok((row.index_at(0)?, row.get(1)?)))?;
+            Ok(changes.into_iter().find(|(_, change)| problem.ends_with_voters(*change)).map(|(entry, _)| entry))
+        }
+    }
+}
+
+/// Returns the first entry between `after` and `before` that removed the problem's job, or the first snapshot without it.
+pub(crate) fn job_gone(
+    conn: &Connection,
+    problem: &ProblemRecord,
+    after: Index,
+    before: Index,
+) -> Result<Option<Index>> {
+    let sql = format!(
+        "SELECT min(idx) FROM (
+             SELECT min(idx) AS idx FROM job_row
+              WHERE idx > ?1 AND idx < ?4 AND namespace = ?2 AND job = ?3 AND status IS NULL
+             UNION ALL
+             SELECT min(idx) FROM snapshot
+              WHERE idx > ?1 AND idx < ?4 AND {BEGINS_REPLAY} AND NOT EXISTS (
+                    SELECT 1 FROM job_row WHERE job_row.idx = snapshot.idx AND namespace = ?2 AND job = ?3))"
+    );
+    conn.find_index(&sql, values![after, problem.namespace, problem.object, before])
+}
