@@ -2,6 +2,9 @@
 //!
 //! A step is a repair only if there is evidence that it helps, and if it takes away nothing that works. A step that
 //! may help at a cost becomes a hint that names the cost.
+//!
+//! A task is *stalled* if it has failed, and its next attempt is far off or will never come. A *retry* is a step that
+//! gives such tasks another attempt without changing what they run.
 
 use super::revert::RevertCandidate;
 use super::situation::{DeploymentState, JobSituation, NewVersion};
@@ -14,37 +17,52 @@ const SIGNS_OF_REMOVAL: &[&str] = &["terminat", "interrupt", "preempt", "decommi
 
 #[derive(Debug, Default, PartialEq)]
 pub struct Advice {
+    /// The step that should repair the job.
     pub repair: Option<RepairStep>,
+    /// If this is set, the repair is shown only as a hint that gives the objection.
     pub objection: Option<Objection>,
     pub hints: Vec<Hint>,
 }
 
+/// Tries the steps in the order of their cost: resuming the scheduler, a retry, continuing a deployment, placing what
+/// is missing, and last a revert.
 pub fn decide(job: &JobSituation) -> Advice {
     // Every other step needs the scheduler.
     if job.is_scheduler_paused {
         return Advice { repair: job.waits_for_scheduler.then_some(RepairStep::ResumeScheduler), ..Advice::default() };
     }
-    let mut hints: Vec<_> = job.stopped_cause.clone().map(Hint::StartStoppedJob).into_iter().collect();
+    let mut hints = Vec::new();
+    if let Some(hint) = &job.stopped_cause {
+        hints.push(Hint::StartStoppedJob(hint.clone()));
+    }
     // A revert gives up a version, so the steps that keep it come first.
     if let Some(step) = [retry_now, continue_deployment, place_missing].iter().find_map(|step_for| step_for(job)) {
         return propose(Some(step), hints, job);
     }
     let revert = job.revert.as_ref().filter(|candidate| would_revert_help(candidate));
     let repair = match revert {
-        Some(candidate) => cost_of(candidate).is_none().then(|| RepairStep::Revert(candidate.revert.clone())),
-        // The repair becomes a hint for as long as the system fails.
+        Some(candidate) if cost_of(candidate).is_some() => None,
+        Some(candidate) => Some(RepairStep::Revert(candidate.revert.clone())),
+        // `prerequisites.rs` turns this repair into a hint for as long as the outside system fails.
         None if job.stalled.awaits_outside_system => retry(job),
         None => None,
     };
-    hints.extend(given_up_hint(job, repair.is_some()));
+    if let Some(hint) = given_up_hint(job, repair.is_some()) {
+        hints.push(hint);
+    }
     if job.version == VersionHealth::JustHealthy {
         let after_trial = JobSituation { version: VersionHealth::Working, ..job.clone() };
-        hints.extend(continue_deployment(&after_trial).map(Hint::AfterTrial));
+        if let Some(step) = continue_deployment(&after_trial) {
+            hints.push(Hint::AfterTrial(step));
+        }
     }
     if let Some(candidate) = revert {
-        hints.extend(cost_of(candidate).map(|cost| Hint::CostlyRevert { revert: candidate.revert.clone(), cost }));
-    } else if let (Some(alloc), None, DeploymentState::Done) =
-        (job.stalled.delayed_allocs.first(), &repair, &job.deployment)
+        if let Some(cost) = cost_of(candidate) {
+            hints.push(Hint::CostlyRevert { revert: candidate.revert.clone(), cost });
+        }
+    } else if repair.is_none()
+        && job.deployment == DeploymentState::Done
+        && let Some(alloc) = job.stalled.delayed_allocs.first()
     {
         let working_tasks = job.stalled.working_tasks.iter().cloned().collect();
         hints.push(Hint::SkipRestartDelay { short_id: alloc.clone(), working_tasks });
@@ -55,6 +73,7 @@ pub fn decide(job: &JobSituation) -> Advice {
     propose(repair, hints, job)
 }
 
+/// Makes the advice, and objects to a retry for which the nodes have no room.
 fn propose(repair: Option<RepairStep>, hints: Vec<Hint>, job: &JobSituation) -> Advice {
     let needs_room = job.lacks_room && repair.as_ref().is_some_and(RepairStep::is_retry);
     Advice { repair, objection: needs_room.then_some(Objection::NeedsRoom), hints }
@@ -77,9 +96,9 @@ fn retry_now(job: &JobSituation) -> Option<RepairStep> {
 fn retry(job: &JobSituation) -> Option<RepairStep> {
     let stalled = &job.stalled;
     // An active deployment decides for itself whether its allocations are replaced.
-    let is_over =
+    let is_deployment_over =
         matches!(job.deployment, DeploymentState::Done | DeploymentState::Failed | DeploymentState::Collected);
-    if !is_over || job.outdated_allocs > 0 {
+    if !is_deployment_over || job.outdated_allocs > 0 {
         return None;
     }
     let Some(alloc) = stalled.delayed_allocs.first() else {
@@ -99,9 +118,11 @@ fn retry(job: &JobSituation) -> Option<RepairStep> {
     stalled.are_all_delayed.then_some(RepairStep::ReplaceAllocations)
 }
 
+/// Returns the hint that Nomad has stopped trying, or `None` if it has given up nothing.
 fn given_up_hint(job: &JobSituation, has_repair: bool) -> Option<Hint> {
     let outlook = job.stalled.outlook;
-    let reason = if job.is_rollout_resuming { outlook.given_up } else { obstacle(job) }?;
+    // A collected deployment is no obstacle if Nomad is about to go on with its version.
+    let reason = if job.is_rollout_resuming { outlook.given_up? } else { obstacle(job)? };
     let is_partial = outlook.goes_on || job.is_rollout_resuming;
     if has_repair && !is_partial {
         return Some(Hint::NeedsRepair);
@@ -129,7 +150,8 @@ fn restart_after(reason: NoRetry, job: &JobSituation) -> Option<RepairStep> {
     }
 }
 
-/// A deployment may go on replacing allocations only if its version has shown that it works.
+/// Returns the promotion or the resumption of a deployment that waits. A deployment may go on replacing allocations
+/// only if its version has shown that it works.
 fn continue_deployment(job: &JobSituation) -> Option<RepairStep> {
     let replaced = job.outdated_allocs;
     let is_safe = match job.version {
@@ -147,6 +169,7 @@ fn continue_deployment(job: &JobSituation) -> Option<RepairStep> {
     }
 }
 
+/// Returns the step that gets the missing allocations placed: an evaluation, or making a node eligible again.
 /// Any new evaluation also goes on with an unfinished rollout, so that must be harmless too.
 fn place_missing(job: &JobSituation) -> Option<RepairStep> {
     let may_place = match job.deployment {
@@ -168,6 +191,7 @@ fn place_missing(job: &JobSituation) -> Option<RepairStep> {
     (node.has_room && !node.is_in_wave && !is_leaving).then(|| RepairStep::MakeEligible(node.clone()))
 }
 
+/// Returns true if nothing shows that the old version would fail too, and one piece of evidence blames the update.
 fn would_revert_help(candidate: &RevertCandidate) -> bool {
     let is_update_proven = candidate.is_change_named && candidate.old_works_beside;
     if candidate.would_old_fail_too || (candidate.has_old_failed && !is_update_proven) {
@@ -179,6 +203,8 @@ fn would_revert_help(candidate: &RevertCandidate) -> bool {
         || (candidate.crashed_soon_after_risky_change && !candidate.has_other_suspect)
 }
 
+/// Returns what a revert would take away, or `None` if it is harmless.
+///
 /// An outside fault that breaks only new starts looks like a bad deploy. A working allocation that is replaced is then
 /// lost, so it may be replaced only if the problem is known to be of another kind.
 fn cost_of(candidate: &RevertCandidate) -> Option<RevertCost> {

@@ -31,12 +31,10 @@ impl Problem {
     }
 }
 
+/// Returns what a running cluster can add to the problem: the logs of a crashed task, or else the results of health
+/// checks, or else the changes of the version that is blamed.
 pub fn live_detail(problem: &Problem, job: &CheckedJob<'_>, inputs: &mut AdviceInputs) -> Option<LiveDetail> {
-    let Some((alloc, task)) = crashed_task(problem, job) else {
-        return check_results(problem, job)
-            .or_else(|| version_changes(problem, job))
-            .or_else(|| are_checks_in_consul(problem, job).then_some(LiveDetail::ChecksInConsul));
-    };
+    let Some((alloc, task)) = crashed_task(problem, job) else { return detail_without_crash(problem, job) };
     if alloc.row.job_key != job.row.key {
         // The allocation of a run can be collected without any change to the parent.
         inputs.dependencies.insert(CheckTarget::Job(alloc.row.job_key.clone()));
@@ -45,10 +43,21 @@ pub fn live_detail(problem: &Problem, job: &CheckedJob<'_>, inputs: &mut AdviceI
     Some(LiveDetail::TaskLogs(scope.in_namespace("alloc logs -stderr").with(short(&alloc.row.id)).with(&task.name)))
 }
 
+fn detail_without_crash(problem: &Problem, job: &CheckedJob<'_>) -> Option<LiveDetail> {
+    if let Some(results) = check_results(problem, job) {
+        return Some(results);
+    }
+    if let Some(changes) = version_changes(problem, job) {
+        return Some(changes);
+    }
+    are_checks_in_consul(problem, job).then_some(LiveDetail::ChecksInConsul)
+}
+
 /// Returns the allocation of a running cluster whose output can explain the problem: one in which a task has crashed,
 /// or else one that runs without becoming healthy.
 pub fn output_source(problem: &Problem, job: &CheckedJob<'_>) -> Option<OutputSource> {
-    job.cluster.health.live_checks.as_ref()?;
+    // Only a running cluster has the results of health checks, and only there can the output be read.
+    let live_checks = job.cluster.health.live_checks.as_ref()?;
     if let Some((alloc, task)) = crashed_task(problem, job) {
         return Some(OutputSource {
             alloc: alloc.row.id.clone(),
@@ -56,30 +65,33 @@ pub fn output_source(problem: &Problem, job: &CheckedJob<'_>) -> Option<OutputSo
             run: QuotedRun::LastFailed,
         });
     }
-    let unsound =
-        |alloc: CheckedAlloc<'_>| job.cluster.health.live_checks.as_ref()?.of(&alloc.row.id)?.unsound().next();
-    let is_unwell = |alloc: &CheckedAlloc<'_>| {
+    let failing_check = |alloc: CheckedAlloc<'_>| live_checks.of(&alloc.row.id)?.unsound().next();
+    let runs_unhealthily = |alloc: &CheckedAlloc<'_>| {
         let is_undecided = !alloc.row.deployment_id.is_empty() && alloc.is_healthy() != Some(true);
         !alloc.row.is_terminal()
             && alloc.tracked.tasks.iter().any(|task| task.running_since.is_some())
-            && (unsound(*alloc).is_some() || is_undecided || alloc.tracked.phase == Some(AllocPhase::Waiting))
+            && (failing_check(*alloc).is_some() || is_undecided || alloc.tracked.phase == Some(AllocPhase::Waiting))
     };
     let named = problem.evidence.allocations.iter().filter_map(|id| job.cluster.alloc(&Id::new(id)));
     let is_about_health = problem.stage_facts().any(|stage| {
         matches!(stage.symptom.check(), CheckId::DeploymentFailed | CheckId::DeploymentStalled | CheckId::CheckFailing)
     });
     let others = if is_about_health { job.unsettled() } else { &[] };
-    let alloc = named.chain(others.iter().copied()).filter(is_unwell).min_by_key(|alloc| unsound(*alloc).is_none())?;
+    let alloc = named
+        .chain(others.iter().copied())
+        .filter(runs_unhealthily)
+        .min_by_key(|alloc| failing_check(*alloc).is_none())?;
     let running =
         alloc.tracked.tasks.iter().filter(|task| task.running_since.is_some()).map(|task| task.name.to_string());
-    let tasks = match unsound(alloc).filter(|check| !check.task.is_empty()) {
+    let tasks = match failing_check(alloc).filter(|check| !check.task.is_empty()) {
         Some(check) => vec![check.task.clone()],
         None => running.take(OutputSource::MOST_TASKS).collect(),
     };
     Some(OutputSource { alloc: alloc.row.id.clone(), tasks, run: QuotedRun::Newest })
 }
 
-/// Nomad has the results of its own checks only.
+/// Returns the command that prints the results of a failing allocation's health checks. Nomad has no results for the
+/// checks that Consul runs.
 fn check_results(problem: &Problem, job: &CheckedJob<'_>) -> Option<LiveDetail> {
     let mut checks = problem.stage_facts().filter(|stage| stage.until.is_none()).map(|stage| stage.symptom.check());
     if !checks.any(|check| matches!(check, CheckId::CheckFailing | CheckId::ChecksFailed | CheckId::DeploymentFailed)) {
@@ -92,7 +104,7 @@ fn check_results(problem: &Problem, job: &CheckedJob<'_>) -> Option<LiveDetail> 
     Some(LiveDetail::CheckResults(scope.in_namespace("alloc checks").with(short(&alloc.row.id))))
 }
 
-/// Returns true if a running cluster shows a problem of health checks, in groups that have no check in Nomad.
+/// Returns true if a running cluster shows a problem of health checks, in groups whose checks are all in Consul.
 fn are_checks_in_consul(problem: &Problem, job: &CheckedJob<'_>) -> bool {
     let mut allocs = problem.evidence.allocations.iter().filter_map(|id| job.cluster.alloc(&Id::new(id)));
     job.cluster.health.live_checks.is_some()
@@ -103,6 +115,7 @@ fn are_checks_in_consul(problem: &Problem, job: &CheckedJob<'_>) -> bool {
         && allocs.all(|alloc| job.needs().group(&alloc.row.task_group).is_some_and(|group| !group.checks.are_in_nomad))
 }
 
+/// Returns the command that prints what the blamed version changed, if Nomad still keeps that version.
 fn version_changes(problem: &Problem, job: &CheckedJob<'_>) -> Option<LiveDetail> {
     let (key, entry) = problem.blamed_update()?;
     // The advice is not renewed when another job loses its old versions.
@@ -130,7 +143,8 @@ fn crashed_task<'e>(problem: &Problem, job: &CheckedJob<'e>) -> Option<(CheckedA
     })
 }
 
-/// A replacement inherits the failures of a task, but their output stays with the allocation before it.
+/// Returns the newest allocation with the name of `alloc` in which the task itself has failed. A replacement inherits
+/// the record of a task's failures, but their output stays with the allocation before it.
 fn last_attempt<'e>(
     job: &CheckedJob<'e>,
     alloc: CheckedAlloc<'e>,
@@ -138,8 +152,8 @@ fn last_attempt<'e>(
 ) -> Option<(CheckedAlloc<'e>, &'e TrackedTask)> {
     let earlier = job.slot(alloc).into_iter().flat_map(|slot| &slot.allocs).filter_map(|id| job.cluster.alloc(id));
     let failures = earlier.chain([alloc]).flat_map(CheckedAlloc::failures);
-    let own = failures.filter(|failing| failing.task.has_failed_here && *failing.task.name == *name);
-    let last = own.max_by_key(|failing| (failing.alloc.row.indexes.create, &failing.alloc.row.id))?;
+    let of_task = failures.filter(|failing| failing.task.has_failed_here && *failing.task.name == *name);
+    let last = of_task.max_by_key(|failing| (failing.alloc.row.indexes.create, &failing.alloc.row.id))?;
     Some((last.alloc, last.task))
 }
 

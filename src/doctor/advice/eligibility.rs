@@ -1,4 +1,5 @@
-//! The node whose drain or ineligibility has left a job without room.
+//! Finds the node whose drain or ineligibility has left a job without room, and the facts that decide whether to
+//! advise making it eligible again.
 
 use super::AdviceInputs;
 use super::symptoms::JobSymptoms;
@@ -19,11 +20,13 @@ use crate::fsm::id::Id;
 pub struct IneligibleNode {
     pub short_id: String,
     pub name: String,
+    /// True if a drain made the node ineligible, and false if somebody only marked it so.
     pub was_drained: bool,
     pub drain_message: Option<String>,
     /// The node has room for everything that the job lacks.
     pub has_room: bool,
-    /// Other nodes are being taken out of service in the same way, or were a short time ago.
+    /// The node is part of a wave of maintenance: other nodes are being taken out of service in the same way, or were
+    /// a short time ago.
     pub is_in_wave: bool,
 }
 
@@ -71,29 +74,34 @@ fn drain_message(node: CheckedNode<'_>) -> Option<String> {
     message(text)
 }
 
+/// Returns true if the node can hold every allocation that the job lacks, beside those that the job already has there.
 fn has_room<'e>(job: &'e CheckedJob<'e>, node: CheckedNode<'_>) -> bool {
     let needs = job.needs();
     job.unplaced_group().is_some()
         && job.groups_below_count().all(|group| {
             let Some(needs) = needs.group(&group.name) else { return false };
-            let here = job.rows().filter(|alloc| alloc.node_id == node.row.id && alloc.task_group == group.name);
-            let held = here.filter(|alloc| !alloc.is_terminal()).count() as i64;
+            let on_node = job.rows().filter(|alloc| alloc.node_id == node.row.id && alloc.task_group == group.name);
+            let live_on_node = on_node.filter(|alloc| !alloc.is_terminal()).count() as i64;
             let missing = group.count - job.counts(&group.name).placed();
             needs.has_known_constraints(node.tracked)
                 && job.with_next_alloc(job.row.origin, &group.name, |next| next.room_on(node)).unwrap_or(0)
-                    >= missing.saturating_add(held)
+                    >= missing.saturating_add(live_on_node)
         })
 }
 
-/// Another node belongs to the same maintenance if it shares the pool or the operation of `act`, or if the same
-/// token drained it with the same message.
+/// Returns true if the maintenance that `act` belongs to is still under way. Another node is part of it if it shares
+/// the pool or the operation of `act`, or if the same token drained it with the same message.
 fn is_in_wave(node: CheckedNode<'_>, act: &KnownAct) -> bool {
     let cluster = node.cluster;
-    let mut last_steps: Vec<_> = act.operation.as_ref().map(|operation| operation.last).into_iter().collect();
+    let mut last_steps = Vec::new();
+    if let Some(operation) = &act.operation {
+        last_steps.push(operation.last);
+    }
     for other in cluster.known_nodes().filter(|other| *other.id != node.row.id) {
-        let Some(turn) = other.tracked.last(&[DrainStarted, DrainFinished, MadeIneligible]) else { continue };
-        // A wave of drains returns its nodes one by one, but a node that was only ineligible for a time is no sign of one.
-        let is_undone = turn.kind == MadeIneligible && other.takes_work();
+        let Some(transition) = other.tracked.last(&[DrainStarted, DrainFinished, MadeIneligible]) else { continue };
+        // A wave of drains returns its nodes one by one, but a node that was only ineligible for a time is no sign of
+        // one.
+        let is_undone = transition.kind == MadeIneligible && other.takes_work();
         let is_related = other.tracked.pool == node.tracked.pool
             || cluster.node(other.id).is_some_and(|other| was_drained_alike(node, other));
         if is_undone || !is_related {
@@ -102,7 +110,7 @@ fn is_in_wave(node: CheckedNode<'_>, act: &KnownAct) -> bool {
         if cluster.state.node(other.id).is_some_and(|row| row.drain.is_some()) {
             return true;
         }
-        last_steps.push(turn.at);
+        last_steps.push(transition.at);
     }
     last_steps.into_iter().any(|step| step.time.is_some() && !cluster.has_passed(ROLLOUT_PAUSE, step))
 }

@@ -6,9 +6,10 @@
 //!    that depends on a table which the evidence lacks.
 //! 3. `steps.rs` words the choice as commands and sentences.
 //! 4. In the final pass, `prerequisites.rs` objects to a repair that needs something broken, and `objections.rs`
-//!    settles every repair.
+//!    decides for every repair whether it is offered, becomes a hint or is dropped.
 //!
-//! `services.rs` adds the advice on registrations, which competes with no other.
+//! `services.rs` adds the advice on registrations, which competes with no other. `details.rs` finds the logs and the
+//! versions that a running cluster still has for a problem.
 //!
 //! The advice is worked out anew whenever its inputs change, so it never outlasts the state that supported it.
 
@@ -63,7 +64,8 @@ pub(super) struct AdviceInputs {
 
 impl AdviceInputs {
     pub fn has_expired(&self, now: Mark) -> bool {
-        self.expires.zip(now.time).is_some_and(|(expires, now)| expires <= now)
+        let (Some(expires), Some(now)) = (self.expires, now.time) else { return false };
+        expires <= now
     }
 }
 
@@ -81,6 +83,7 @@ pub(super) fn advise(target: &CheckTarget, problems: &mut [Problem], cluster: &C
             }
         }
         CheckTarget::Job(key) => {
+            // Each wait that has not run out sets `recheck`, so clearing it leaves only the waits of this advice.
             cluster.recheck.take();
             advise_on_job(key, problems, cluster, &mut inputs);
             for problem in problems.iter_mut() {
@@ -113,14 +116,16 @@ fn advise_on_scheduler(problem: &mut Problem, cluster: &ClusterView<'_>) {
 
 fn advise_on_job(key: &JobKey, problems: &mut [Problem], cluster: &ClusterView<'_>, inputs: &mut AdviceInputs) {
     let Some(row) = cluster.state.job(key).filter(|row| !row.stop) else { return };
-    let advice = JobSymptoms::of(problems).map(|symptoms| {
+    let mut advice = Advice::default();
+    let mut needs = RepairNeeds::default();
+    if let Some(symptoms) = JobSymptoms::of(problems) {
         let job = CheckedJob::new(cluster, row);
         let situation = cluster.state.trace(|| JobSituation::of(&job, &symptoms, inputs));
-        let advice = precautions::limit(decision::decide(&situation.value), &situation, &job, &symptoms);
-        let needs = advice.repair.as_ref().map(|step| prerequisites::needs_of(step, &job, &symptoms));
-        (advice, needs.unwrap_or_default())
-    });
-    let (advice, needs) = advice.unwrap_or_default();
+        advice = precautions::limit(decision::decide(&situation.value), &situation, &job, &symptoms);
+        if let Some(step) = &advice.repair {
+            needs = prerequisites::needs_of(step, &job, &symptoms);
+        }
+    }
     let job = CheckedJob::new(cluster, row);
     for problem in problems.iter_mut() {
         problem.links.live_detail = details::live_detail(problem, &job, inputs).map(Box::new);
@@ -136,6 +141,8 @@ fn advise_on_job(key: &JobKey, problems: &mut [Problem], cluster: &ClusterView<'
 }
 
 impl Problem {
+    /// Stores the hints and the repair. A repair that has an objection, or that needs other systems, is also stored as
+    /// a proposal, which the final pass weighs against the problems of other jobs.
     fn take_advice(&mut self, advice: &Advice, needs: &RepairNeeds, scope: CommandScope<'_>) {
         self.edit_hints(|hints| hints.extend(advice.hints.iter().map(|hint| hint.words(scope))));
         let Some(step) = &advice.repair else { return };

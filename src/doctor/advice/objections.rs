@@ -1,4 +1,5 @@
-//! Settles the proposed repairs. Each is offered, becomes a hint that gives the objection, or is dropped.
+//! Decides about each proposed repair once the problems of all jobs are known. A repair is offered, becomes a hint that
+//! gives the objection, or is dropped.
 
 use foldhash::{HashMap, HashSet};
 
@@ -20,7 +21,7 @@ const UNCHECKED_KINDS: [RepairKind; 4] =
 const UNCONFIRMED: &str = "An earlier release stored a repair without checking that it does no harm. \
                            To get advice, diagnose the server's log, or add newer entries to this ledger.";
 
-/// The default drops the repair without a word.
+/// What to show for a problem. The default has neither a repair nor a hint, and so drops the repair without a word.
 #[derive(Default)]
 struct RepairDecision {
     offered: Option<ProblemRepair>,
@@ -40,6 +41,7 @@ pub fn final_pass(problems: &mut [Problem]) {
     settle_repairs(problems);
 }
 
+/// Applies a decision to the repair of every open problem, and removes the advice from those that have ended.
 pub(super) fn settle_repairs(problems: &mut [Problem]) {
     let dependencies = DependencyStates::of(problems);
     let cleared: HashSet<_> = problems.iter().filter_map(cleared_update).collect();
@@ -48,15 +50,16 @@ pub(super) fn settle_repairs(problems: &mut [Problem]) {
     for problem in ended {
         problem.clear_advice();
     }
-    // The runs of a parent are jobs of their own, but are listed under its name. The oldest problem keeps its repair.
+    // The runs of a parent are jobs of their own, but are listed under its name. One name gets only one repair, which
+    // is that of its oldest problem.
     open.sort_by(|a, b| (a.since.index, &a.id).cmp(&(b.since.index, &b.id)));
-    let mut chosen = HashMap::default();
+    let mut repair_of_job = HashMap::default();
     for problem in open {
         let mut decision = judge(problem, &dependencies, &cleared);
         if let Some(repair) = &decision.offered
             && problem.object_kind == ProblemObject::Job
             && problem.check != Problem::WRONG_COUNT
-            && chosen.entry(problem.object_key()).or_insert_with(|| repair.clone()) != repair
+            && repair_of_job.entry(problem.object_key()).or_insert_with(|| repair.clone()) != repair
         {
             decision = RepairDecision::default();
         }
@@ -64,10 +67,12 @@ pub(super) fn settle_repairs(problems: &mut [Problem]) {
     }
 }
 
+/// `cleared` has the entries of the updates that the problems of other jobs have shown to be innocent.
 fn judge(problem: &Problem, dependencies: &DependencyStates, cleared: &HashSet<Index>) -> RepairDecision {
     match (problem.links.repair_basis, &problem.links.proposal, &problem.repair) {
         (Some(RepairBasis::Update(entry)), ..) if cleared.contains(&entry) => RepairDecision::default(),
         (_, Some(proposal), _) => judge_proposal(proposal, problem, dependencies),
+        // Only a repair that an earlier release stored has no basis.
         (None, None, Some(repair)) if UNCHECKED_KINDS.contains(&repair.kind) => {
             RepairDecision::deferred(ProblemHint::plain(UNCONFIRMED))
         }
@@ -75,6 +80,7 @@ fn judge(problem: &Problem, dependencies: &DependencyStates, cleared: &HashSet<I
     }
 }
 
+/// Holds a repair back while a system that it needs is broken, or while a job whose service it reads is down.
 fn judge_proposal(proposal: &RepairProposal, problem: &Problem, dependencies: &DependencyStates) -> RepairDecision {
     if let Some(objection) = proposal.objection.clone().or_else(|| dependencies.objection(problem, proposal)) {
         return RepairDecision::deferred(objection);
@@ -93,6 +99,7 @@ fn judge_proposal(proposal: &RepairProposal, problem: &Problem, dependencies: &D
     RepairDecision::deferred(ProblemHint::new(condition, &proposal.repair.command, "."))
 }
 
+/// Stores the decision in the problem, in place of the hint of any earlier pass.
 fn apply(decision: RepairDecision, problem: &mut Problem) {
     if let Some(outdated) = problem.links.proposal.as_mut().and_then(|proposal| proposal.hint.take()) {
         problem.edit_hints(|hints| hints.retain(|hint| hint.to_string() != outdated));
@@ -112,7 +119,7 @@ fn cleared_update(problem: &Problem) -> Option<Index> {
     let is_update = |cause: &ProblemCause| cause.index == update;
     let had_failed = problem.stage_facts().any(|stage| stage.cause().is_some_and(is_update));
     let clears = |stage: &StageFacts| {
-        stage.explanation.candidates().iter().any(|one| one.act.index == update && one.is_cleared())
+        stage.explanation.candidates().iter().any(|candidate| candidate.act.index == update && candidate.is_cleared())
             && !(had_failed && problem.failing_dependency(stage).is_some())
     };
     let is_blamed = problem.cause.as_ref().is_some_and(is_update);

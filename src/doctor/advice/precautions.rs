@@ -1,4 +1,7 @@
 //! Objects to a repair if its safety depends on a table that the evidence lacks.
+//!
+//! Such a table is a *gap*. Evidence has gaps if it was read from a running cluster with a token that may not see
+//! everything.
 
 use std::collections::BTreeSet;
 
@@ -11,6 +14,7 @@ use crate::cluster::coverage::{TableSet, Traced};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::fsm::table::TableName;
 
+/// Returns the advice with an objection if its repair depends on a gap, or no advice if all of it does.
 pub fn limit(
     mut advice: Advice,
     situation: &Traced<JobSituation>,
@@ -47,8 +51,8 @@ fn other_suspects(candidate: &RevertCandidate, job: &CheckedJob<'_>, symptoms: &
         gaps = gaps.without(TableName::Nodes);
     }
     // The same message in other jobs would clear the update, whereas an exit code alone hardly does.
-    let has_message =
-        symptoms.problems.iter().filter_map(|one| one.links.clues.error.as_ref()).any(|one| one.is_distinctive);
+    let mut errors = symptoms.problems.iter().filter_map(|problem| problem.links.clues.error.as_ref());
+    let has_message = errors.any(|error| error.is_distinctive);
     if has_message && !job.cluster.state.has_all(TableName::Allocs) {
         gaps = gaps | TableSet::of(&[TableName::Allocs]);
     }

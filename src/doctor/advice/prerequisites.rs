@@ -1,8 +1,12 @@
 //! Holds back a repair while something that its tasks need is broken, as the problems of all jobs show.
 //!
-//! An outside system is broken while it fails for a job. A job that Nomad has given up keeps its old error, which
-//! counts only until a job recovers from it, or a task starts with a new image from that registry. A refused login can
-//! be the fault of one job, so a job that has nothing to lose need not wait for it if the registry still answers.
+//! A *dependency* is an outside system, such as a registry or Vault, a CSI plugin, or a job that provides a service.
+//!
+//! - An outside system counts as broken while it fails for a job that keeps trying.
+//! - A job that Nomad has given up keeps its old error. That error counts only until another job recovers from it, or
+//!   until a task starts with a new image from that registry.
+//! - A refused login can be the fault of one job. So a job that is down anyway need not wait for another job's login
+//!   if the registry still answers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,10 +30,12 @@ use crate::doctor::problems::repair::RepairProposal;
 use crate::doctor::types::name_list::NameList;
 use crate::doctor::types::terms::ProblemObject;
 
+/// The dependencies of the tasks that a repair starts.
 #[derive(Default, PartialEq)]
 pub struct RepairNeeds {
+    /// Every one of these must work.
     pub all: BTreeSet<DependencyId>,
-    /// One of each of these sets must work.
+    /// Each set has the jobs that provide one service, and one job of each set must work.
     pub choices: BTreeSet<BTreeSet<DependencyId>>,
 }
 
@@ -48,8 +54,9 @@ pub fn needs_of(step: &RepairStep, job: &CheckedJob<'_>, symptoms: &JobSymptoms<
         && (job.row.is_parent() || job.rows().any(|alloc| !alloc.is_terminal()));
     for task in JobModel::of(&spec).tasks() {
         let current_image = job.model().and_then(|current| current.task(task.group().name(), task.name())?.image());
-        if !may_reuse_images || task.may_pull_at_each_start() || task.image() != current_image {
-            needs.extend(registry_for(task));
+        let may_pull = !may_reuse_images || task.may_pull_at_each_start() || task.image() != current_image;
+        if may_pull && let Some(registry) = registry_for(task) {
+            needs.insert(registry);
         }
         needs.extend(systems_of(task));
     }
@@ -74,6 +81,7 @@ fn registry_for(task: TaskModel<'_>) -> Option<Dependency> {
     (!image.starts_with("${")).then(|| Dependency::Registry(registry_of(image).to_owned()))
 }
 
+/// Returns the file servers from which a task downloads, and Vault and Consul if it uses them.
 fn systems_of(task: TaskModel<'_>) -> Vec<Dependency> {
     let hosts = task.artifacts().filter_map(|artifact| host(artifact.source()));
     let mut systems: Vec<_> = hosts.map(|host| Dependency::FileServer(host.to_owned())).collect();
@@ -91,7 +99,7 @@ fn systems_of(task: TaskModel<'_>) -> Vec<Dependency> {
 fn providers_of(need: &DependencyNeed, job: &CheckedJob<'_>) -> BTreeSet<DependencyId> {
     let mut providers = job.cluster.providers(need);
     let state = job.cluster.state.untraced();
-    providers.retain(|one| one.withdrawn.is_none() && state.job(&one.job).is_some_and(|row| !row.stop));
+    providers.retain(|provider| provider.withdrawn.is_none() && state.job(&provider.job).is_some_and(|row| !row.stop));
     if providers.iter().any(|provider| provider.job == job.row.key) {
         return BTreeSet::new();
     }
@@ -108,6 +116,7 @@ struct DependencyState {
     answer: Option<DependencySign>,
 }
 
+/// A moment at which a dependency was seen to work or to answer.
 struct DependencySign {
     at: Mark,
     /// The ID of the problem that shows it.
@@ -120,11 +129,14 @@ fn keep_latest(sign: &mut Option<DependencySign>, at: Mark, problem: &Problem) {
     }
 }
 
+/// Returns true if there is a sign, and it is not older than `moment`.
 fn has_come_since(sign: Option<&DependencySign>, moment: Mark) -> bool {
     sign.is_some_and(|sign| sign.at.index >= moment.index)
 }
 
+/// One job's failure to use a dependency.
 struct DependencyFailure {
+    /// The name of the job, or that of the plugin if the plugin itself is down.
     job: String,
     /// `None` while the job keeps trying.
     last_attempt: Option<Mark>,
@@ -143,10 +155,12 @@ impl DependencyState {
             failure.last_attempt.is_none_or(is_recent)
         };
         let mut current: Vec<_> = self.failures.iter().filter(is_current).collect();
-        if let Some(other) = current.first().map(|first| &first.job).filter(|other| **other != job)
+        // If only the login of one other job was refused, and the system has answered since, then a job that is down
+        // and has nothing to lose may try.
+        if let Some(other_job) = current.first().map(|first| &first.job).filter(|other_job| **other_job != job)
             && problem.outage
             && problem.links.proposal.as_ref().is_some_and(|repair| !repair.replaces_working)
-            && current.iter().all(|failure| failure.job == *other && self.has_answered_since_refusal(failure))
+            && current.iter().all(|failure| failure.job == *other_job && self.has_answered_since_refusal(failure))
         {
             current.clear();
         }
@@ -165,19 +179,20 @@ impl DependencyState {
         if failures.is_empty() {
             return None;
         }
-        let first = self.dependency.words();
-        let jobs = NameList::of(failures.iter().map(|one| one.job.clone()));
+        let dependency = self.dependency.words();
+        let jobs = NameList::of(failures.iter().map(|failure| failure.job.clone()));
         let condition = if matches!(self.dependency, Dependency::Plugin(_)) {
-            format!("{first} is down, and must work again first. Then run ")
+            format!("{dependency} is down, and must work again first. Then run ")
         } else if failures.iter().all(|failure| failure.refused_since.is_some() && failure.job != job) {
-            format!("{first} has refused the login of {jobs}. If it accepts the login of {job}, run ")
+            format!("{dependency} has refused the login of {jobs}. If it accepts the login of {job}, run ")
         } else {
-            format!("{first} must work again first, because it has failed for {jobs}. Then run ")
+            format!("{dependency} must work again first, because it has failed for {jobs}. Then run ")
         };
         Some(ProblemHint::new(condition, command, "."))
     }
 }
 
+/// What the problems of all jobs show of every dependency.
 #[derive(Default)]
 pub struct DependencyStates {
     systems: BTreeMap<DependencyId, DependencyState>,
@@ -197,7 +212,9 @@ impl DependencyStates {
             states.note_pulls(problem);
             states.note_missing_images(problem);
         }
-        for plugin in problems.iter().filter(|one| one.object_kind == ProblemObject::Plugin && one.is_open_error()) {
+        for plugin in
+            problems.iter().filter(|problem| problem.object_kind == ProblemObject::Plugin && problem.is_open_error())
+        {
             let failure = DependencyFailure { job: plugin.object_name(), last_attempt: None, refused_since: None };
             states.entry(Dependency::Plugin(plugin.object.clone())).failures.push(failure);
         }
@@ -226,6 +243,7 @@ impl DependencyStates {
         })
     }
 
+    /// Notes that the job of an open problem is down, and which dependencies fail for it.
     fn note_failures(&mut self, problem: &Problem) {
         if problem.outage {
             self.providers.insert(Dependency::Job(problem.object_key()).id(), problem.object_name());
@@ -245,7 +263,8 @@ impl DependencyStates {
         }
     }
 
-    /// A job that an act has repaired may no longer need the dependency, so its recovery shows nothing.
+    /// Notes that the dependencies which had failed for a recovered job work again. A job that an act has repaired may
+    /// no longer need them, so its recovery shows nothing.
     fn note_ending(&mut self, problem: &Problem) {
         let Some(until) = problem.until else { return };
         if !problem.ending.as_ref().is_some_and(|ending| ending.recovered && ending.kind != EndingKind::Repaired) {
@@ -280,6 +299,7 @@ impl DependencyStates {
         }
     }
 
+    /// A registry that calls an image missing has answered, and has accepted the login.
     fn note_missing_images(&mut self, problem: &Problem) {
         const MISSING_IMAGE: ErrorKind = ErrorKind { step: FailedStep::Pull, reason: FailureReason::NotFound };
         for stage in problem.stage_facts().filter(|stage| stage.details.error_kind == Some(MISSING_IMAGE)) {

@@ -1,4 +1,7 @@
-//! The version to which a job could go back, and the evidence for and against doing so.
+//! Finds the version to which a job could go back, and collects the evidence for and against doing so.
+//!
+//! The *old* version is the last one that is known to have worked, and the *new* one is the job's current version.
+//! An update is *blamed* if it is the cause or a suspect of one of the job's problems. `decision.rs` weighs the facts.
 
 use std::collections::BTreeSet;
 
@@ -36,6 +39,7 @@ use crate::types::Index;
 /// What a revert would do.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Revert {
+    /// The number of the old version.
     pub version: u64,
     /// The entry of the update that is the cause or the suspect.
     pub blamed: Index,
@@ -53,19 +57,23 @@ pub struct Revert {
     pub replaces_working: bool,
 }
 
+/// A possible revert, with the facts that speak for and against it.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RevertCandidate {
     pub revert: Revert,
+    /// An allocation that the revert would leave running works, in the group that fails.
     pub old_works_beside: bool,
     /// The error, or the scheduler's reason, names what has changed since the old version.
     pub is_change_named: bool,
     /// The problem is a lack of memory or of a node, which no outside system can cause.
     pub is_about_resources: bool,
+    /// The new version worked for a good while before its first crash.
     pub has_new_run_steadily: bool,
     /// The image or the command has changed or a resource was lowered, and the first crash came soon afterwards.
     pub crashed_soon_after_risky_change: bool,
     /// A failing task has started again since its first crash, and has then run about as long as before.
     pub runs_between_crashes: bool,
+    /// An act other than an update of the job is a suspect too.
     pub has_other_suspect: bool,
     /// The old version has failed too, just before the update or since.
     pub has_old_failed: bool,
@@ -83,10 +91,13 @@ pub struct RevertCandidate {
 struct Comparison<'c, 'e> {
     job: &'e CheckedJob<'e>,
     versions: &'c VersionRecord<'e>,
+    /// The old version as the state has it.
     good: &'c Job,
+    /// The whole specification of the old version.
     old: &'c Row,
     /// The earliest update that any stage of the job's problems blames.
     first_blamed: &'c ProblemCause,
+    /// The failures of tasks that the job's problems quote.
     failures: Vec<&'c FailedTaskFacts>,
 }
 
@@ -113,8 +124,8 @@ impl RevertCandidate {
         if !is_current_version_affected(job, versions, symptoms) {
             return None;
         }
-        let earlier = symptoms.stages().filter(|stage| stage.symptom.check() != CheckId::AwaitingPromotion);
-        let updates = earlier.filter_map(StageFacts::cause).filter(is_update);
+        let stages = symptoms.stages().filter(|stage| stage.symptom.check() != CheckId::AwaitingPromotion);
+        let updates = stages.filter_map(StageFacts::cause).filter(is_update);
         let first_blamed = updates.chain([blamed]).min_by_key(|cause| cause.index)?;
         let good = versions.last_that_worked(first_blamed.index)?;
         let old = versions.history.numbered(good.version)?.row();
@@ -149,6 +160,7 @@ impl RevertCandidate {
     }
 }
 
+/// Returns true if an attempt of a failing task has run steadily, and for three quarters of the time of its first.
 /// A task that only waits for an outside system until its timeout runs for much less time than before the fault.
 fn runs_as_long_as_before(run: &FailureStreak) -> bool {
     let first = run.first_attempt.and_then(|attempt| attempt.lasted);
@@ -165,11 +177,13 @@ fn hidden_updates<'e>(job: &'e CheckedJob<'e>, symptoms: &JobSymptoms<'e>) -> Ve
     causes.filter(is_update).filter(|cause| cause.version.is_some_and(|version| version >= deployed)).collect()
 }
 
+/// Returns true if the scheduler has failed to place the job since its current version was deployed.
 fn has_failed_placement(job: &CheckedJob<'_>, versions: &VersionRecord<'_>) -> bool {
     job.tracked.unplaced.as_ref().is_some_and(|unplaced| unplaced.last.index > versions.deployed.job_modify_index)
 }
 
-/// Returns false for a version that has yet to be tried, because it may be somebody's repair.
+/// Returns true if the current version has shown the job's problem. A version that has yet to be tried has not, and
+/// may be somebody's repair.
 fn is_current_version_affected(job: &CheckedJob<'_>, versions: &VersionRecord<'_>, symptoms: &JobSymptoms<'_>) -> bool {
     let deployed = versions.deployed;
     symptoms.is_collected()
@@ -189,9 +203,9 @@ fn is_current_version_affected(job: &CheckedJob<'_>, versions: &VersionRecord<'_
 impl Comparison<'_, '_> {
     fn revert(&self, blamed: &ProblemCause) -> Revert {
         let mut settings = JobModel::of(self.old).groups().filter_map(GroupSettings::of);
-        let is_scaled = self.job.row.groups.iter().any(|now| {
-            now.scaling.as_ref().is_some_and(|policy| policy.enabled)
-                || self.good.groups.iter().any(|old| old.name == now.name && old.count != now.count)
+        let is_scaled = self.job.row.groups.iter().any(|current| {
+            current.scaling.as_ref().is_some_and(|policy| policy.enabled)
+                || self.good.groups.iter().any(|old| old.name == current.name && old.count != current.count)
         });
         Revert {
             version: self.good.version,
@@ -218,6 +232,7 @@ impl Comparison<'_, '_> {
         configs.iter().any(|config| config.differs_in(setting))
     }
 
+    /// Returns true if the new version has lowered a resource, or has changed the program or a download.
     fn has_risky_change(&self) -> bool {
         let has_less = self.good.groups.iter().any(|group| {
             let [old, new] =
@@ -248,6 +263,7 @@ impl Comparison<'_, '_> {
         !self.failures.is_empty() && self.failures.iter().all(|failure| failure.issue == TaskIssue::OutOfMemory)
     }
 
+    /// Returns true if the old version was failing shortly before the first blamed update, or has failed since.
     fn has_old_failed(&self, symptoms: &JobSymptoms<'_>) -> bool {
         let job = self.job;
         let update = self.first_blamed.at();
@@ -256,7 +272,7 @@ impl Comparison<'_, '_> {
             let mut times = job.reschedule_times(*alloc).into_iter();
             times.any(|at| update.is_after(at) && update.is_within(UNRELATED_FAILURES, at))
         };
-        // A failed allocation is settled once its replacement runs, and that replacement inherits its failures.
+        // A failed allocation is left out once its replacement runs, because that replacement inherits its failures.
         let last_attempts = job.allocs().filter(|alloc| {
             alloc.row.client_status() != ClientStatus::Failed || job.tracked.allocs.unsettled.contains(&alloc.row.id)
         });
@@ -293,14 +309,17 @@ impl Comparison<'_, '_> {
         })
     }
 
-    /// If the problem is a lack of room, the old version must fit in full. Otherwise it must fit as well as the new
-    /// one.
+    /// Returns true if the old version would find nodes. If the problem is a lack of room, the old version must fit in
+    /// full. Otherwise it must fit as well as the new one.
     fn would_old_be_placed(&self, inputs: &mut AdviceInputs) -> bool {
         let job = self.job;
         let is_unplaced = self.is_unplaced();
-        if self.changed(FieldClass::Placement).is_empty() && (is_unplaced || !has_failed_placement(job, self.versions))
-        {
-            return !is_unplaced;
+        let has_same_needs = self.changed(FieldClass::Placement).is_empty();
+        if has_same_needs && is_unplaced {
+            return false;
+        }
+        if has_same_needs && !has_failed_placement(job, self.versions) {
+            return true;
         }
         inputs.reads_nodes = true;
         self.good.groups.iter().all(|group| {
@@ -317,11 +336,13 @@ impl Comparison<'_, '_> {
 
     fn forbids_current_count(&self) -> bool {
         self.good.groups.iter().any(|old| match (&old.scaling, self.job.group(&old.name)) {
-            (Some(scaling), Some(now)) => now.count > scaling.max,
+            (Some(scaling), Some(current)) => current.count > scaling.max,
             _ => false,
         })
     }
 
+    /// Returns the groups that a revert would remove. It returns none if they were only renamed: the old version wants
+    /// as many allocations, and nothing works in the new groups.
     fn removed_groups(&self) -> Vec<String> {
         let job = self.job;
         let is_new = |name: &str| self.good.groups.iter().all(|old| *old.name != *name);
@@ -356,6 +377,7 @@ impl Comparison<'_, '_> {
     fn count_working_allocs(&self, candidate: &mut RevertCandidate) {
         let job = self.job;
         let first_failure = job.failing_tasks().first();
+        // This caches, for each version and group, whether the revert would replace its allocations.
         let mut is_replaced = HashMap::default();
         for alloc in job.allocs().filter(|alloc| self.works(*alloc)) {
             let group = &*alloc.row.task_group;
@@ -368,15 +390,17 @@ impl Comparison<'_, '_> {
                         .any(|class| !changed_fields(self.old, &spec, group, class).is_empty())
                 })
             };
-            let of_other_group = first_failure.filter(|failing| *failing.alloc.row.task_group != *group);
+            let failure_in_other_group = first_failure.filter(|failing| *failing.alloc.row.task_group != *group);
             if !*is_replaced.entry((alloc.version(), group)).or_insert_with(differs) {
-                candidate.old_works_beside |= of_other_group.is_none();
+                candidate.old_works_beside |= failure_in_other_group.is_none();
                 continue;
             }
             candidate.revert.starts_tasks = true;
             candidate.revert.replaces_working = true;
             // A group that has started beside the failing one is not affected by whatever breaks that one.
-            if of_other_group.is_none_or(|failing| !failing.run.first.is_within(STEADY_RUN, alloc.tracked.placed)) {
+            if failure_in_other_group
+                .is_none_or(|failing| !failing.run.first.is_within(STEADY_RUN, alloc.tracked.placed))
+            {
                 candidate.endangered_allocs += 1;
             }
         }

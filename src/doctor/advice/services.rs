@@ -1,4 +1,6 @@
-//! The advice on stale and missing registrations, and on a provider that is down but is not a suspect.
+//! The advice on stale and missing registrations of services, and on a provider that is down but is not a suspect.
+//!
+//! A *provider* is a job that offers a service which another job reads.
 
 use super::steps::CommandScope;
 use crate::cluster::acts::job_name;
@@ -14,7 +16,7 @@ use crate::doctor::types::commands::NomadCommand;
 use crate::fsm::table::RowKey;
 use crate::types::JobKey;
 
-/// Until a stale registration is an error, its client may still delete it.
+/// Advises deleting a stale registration, once it is an error. Until then, its client may still delete it.
 pub fn add_deletion(registration: &RowKey, problem: &mut Problem, cluster: &ClusterView<'_>) {
     if !problem.is_open_error() {
         return;
@@ -27,12 +29,13 @@ pub fn add_deletion(registration: &RowKey, problem: &mut Problem, cluster: &Clus
 }
 
 pub fn add_hints<'e>(job: &JobKey, problem: &mut Problem, cluster: &'e ClusterView<'e>) {
-    let hints =
-        [restart(job, problem, cluster), earlier_outage(problem).or_else(|| undated_provider(job, problem, cluster))];
-    problem.edit_hints(|known| known.extend(hints.into_iter().flatten()));
+    let restart = restart_hint(job, problem, cluster);
+    let provider = earlier_outage(problem).or_else(|| undated_provider(job, problem, cluster));
+    problem.edit_hints(|hints| hints.extend([restart, provider].into_iter().flatten()));
 }
 
-fn restart(job: &JobKey, problem: &Problem, cluster: &ClusterView<'_>) -> Option<ProblemHint> {
+/// Returns the hint to restart an allocation whose service has lost its registration.
+fn restart_hint(job: &JobKey, problem: &Problem, cluster: &ClusterView<'_>) -> Option<ProblemHint> {
     let Symptom::ServiceUnregistered(missing) = &problem.stage_facts().next()?.symptom else { return None };
     let scope = CommandScope { region: &cluster.region(), job };
     let command = scope.in_namespace("alloc restart").with(missing.allocs.shown().next()?).line();
@@ -48,21 +51,24 @@ fn restart(job: &JobKey, problem: &Problem, cluster: &ClusterView<'_>) -> Option
 pub(super) fn outranked_outage(problem: &Problem) -> Option<&Candidate> {
     let cause = problem.cause.as_ref().filter(|cause| !cause.is_proven() && cause.through.is_none())?;
     let candidates = problem.stage_facts().flat_map(|stage| stage.explanation.candidates.iter());
-    let mut outages = candidates.filter(|one| one.is_suspect() && one.has(CauseEvidence::ServiceDown));
+    let mut outages =
+        candidates.filter(|candidate| candidate.is_suspect() && candidate.has(CauseEvidence::ServiceDown));
     outages.find(|outage| cause.at().is_after(outage.act.at()))
 }
 
+/// Returns the hint that a service which the job reads was down before the suspect act.
 fn earlier_outage(problem: &Problem) -> Option<ProblemHint> {
     let CauseLink::ServiceDown { service, reader, .. } = outranked_outage(problem)?.links.last()? else { return None };
     Some(ProblemHint::plain(format!("{reader} reads the service {service}, which was down too, but may not need it.")))
 }
 
-/// A provider that fails its health checks is no suspect for an older failure, although it may have failed first.
+/// Returns the hint that a provider is down too, if a running cluster does not show since when. Such a provider is no
+/// suspect, although it may have failed first.
 fn undated_provider<'e>(job: &JobKey, problem: &Problem, cluster: &'e ClusterView<'e>) -> Option<ProblemHint> {
     let mut suspects = problem.cause.iter().flat_map(|cause| cause.alternative.as_deref().into_iter().chain([cause]));
     if cluster.health.live_checks.is_none()
         || !problem.is_outage()
-        || suspects.any(|one| one.is_proven() || one.through.is_some())
+        || suspects.any(|suspect| suspect.is_proven() || suspect.through.is_some())
     {
         return None;
     }

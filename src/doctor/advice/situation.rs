@@ -1,4 +1,6 @@
-//! Everything that the advice for one job depends on, as plain data.
+//! Collects everything that the advice for one job depends on, as plain data.
+//!
+//! A *run* is a child of a periodic or parameterized job. A row is *collected* once garbage collection has removed it.
 
 use foldhash::HashSet;
 
@@ -22,27 +24,32 @@ use crate::types::Index;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct JobSituation {
     pub is_scheduler_paused: bool,
+    /// An evaluation of the job waits for the paused scheduler.
     pub waits_for_scheduler: bool,
     pub deployment: DeploymentState,
     /// The deployment is collected, and an evaluation will make Nomad go on with its version.
     pub is_rollout_resuming: bool,
-    /// This is looked up only if a step could roll the version out further.
+    /// How the current version has fared. This is looked up only if a step could roll the version out further.
     pub version: VersionHealth,
     /// The number of running allocations that have an older version.
     pub outdated_allocs: usize,
     pub has_failing_tasks: bool,
     /// Older allocations still work, and there are signs that their replacements could fail.
     pub may_replacements_fail: bool,
+    /// The scheduler has found no node for an allocation of the job.
     pub is_unplaceable: bool,
     /// The nodes cannot hold all that a service wants, whether or not the scheduler has said so.
     pub lacks_room: bool,
     /// The scheduler could place the job now, but has no evaluation that would make it try.
     pub lacks_evaluation: bool,
+    /// The failed tasks whose next attempt is far off, or will never come.
     pub stalled: StalledTasks,
+    /// The node whose drain or ineligibility has left the job without room.
     pub ineligible_node: Option<IneligibleNode>,
     pub revert: Option<RevertCandidate>,
+    /// The hint to start another job again, whose stop has caused this job's problem.
     pub stopped_cause: Option<ProblemHint>,
-    /// `None` for a run, which cannot get a new version.
+    /// How to get a new version of the job. It is `None` for a run and for its parent.
     pub new_version: Option<NewVersion>,
     /// An allocation of the job works.
     pub has_working_allocs: bool,
@@ -118,8 +125,8 @@ impl JobSituation {
             situation.version = VersionRecord::of(job).map(|versions| versions.health()).unwrap_or_default();
             situation.may_replacements_fail = may_replacements_fail(job);
         }
-        let needs_room = may_roll_out || (situation.stalled.may_recover() && has_lacked_room(job, symptoms));
-        situation.lacks_room = needs_room && lacks_room(job, inputs);
+        let does_room_matter = may_roll_out || (situation.stalled.may_recover() && has_lacked_room(job, symptoms));
+        situation.lacks_room = does_room_matter && lacks_room(job, inputs);
         situation
     }
 }
@@ -146,7 +153,8 @@ fn has_had_failed_deployment(job: &CheckedJob<'_>, symptoms: &JobSymptoms<'_>) -
         || symptoms.stages().any(|stage| stage.symptom.is_failed_deployment_of(job.row.version))
 }
 
-/// A deployment goes on counting a canary that has ended, but Nomad then refuses the promotion.
+/// Returns true if enough canaries work and are healthy. A deployment goes on counting a canary that has ended, but
+/// Nomad then refuses the promotion.
 fn has_all_canaries(job: &CheckedJob<'_>, deployment: &Deployment) -> bool {
     deployment.groups.iter().filter(|(_, group)| !group.promoted).all(|(_, group)| {
         let canaries = group.placed_canaries.iter().flatten().filter_map(|id| job.cluster.alloc(id));
@@ -156,6 +164,7 @@ fn has_all_canaries(job: &CheckedJob<'_>, deployment: &Deployment) -> bool {
     })
 }
 
+/// Returns true if older allocations still work, and another allocation fails or has met a fault outside the job.
 /// A healthy canary shows only that one start worked, on one node. A problem in an older version may hit the others.
 fn may_replacements_fail(job: &CheckedJob<'_>) -> bool {
     let failing: HashSet<_> = job.failing_tasks().iter().map(|failing| &failing.alloc.row.id).collect();
@@ -198,6 +207,7 @@ fn group_lacks_room<'e>(job: &'e CheckedJob<'e>, group: &TaskGroup) -> bool {
     job.with_next_alloc(job.row.origin, &group.name, |next| !next.has_room_for(needed)).unwrap_or(false)
 }
 
+/// Returns true if a current symptom shows that the job could be placed now, and that no evaluation would do so.
 fn lacks_evaluation(job: &CheckedJob<'_>, symptoms: &JobSymptoms<'_>) -> bool {
     // The scheduler refuses to evaluate a parent.
     if job.row.is_parent() {
@@ -218,8 +228,8 @@ fn lacks_evaluation(job: &CheckedJob<'_>, symptoms: &JobSymptoms<'_>) -> bool {
     })
 }
 
-/// Returns true if the missing allocation failed, or if it may have failed before it was collected. A new one would then
-/// fail too.
+/// Returns true if the missing allocation failed, or if it may have failed before it was collected. A new one would
+/// then fail too.
 fn may_have_failed(job: &CheckedJob<'_>, symptoms: &JobSymptoms<'_>) -> bool {
     let is_start_unknown = symptoms.problems.iter().any(|problem| problem.since.or_earlier);
     let shows_stop = || {

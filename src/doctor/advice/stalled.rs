@@ -1,4 +1,5 @@
-//! The failed tasks that wait long for another attempt or get none, and whether what broke them has been undone.
+//! Finds the *stalled* tasks of a job, and whether what broke them has been undone. A task is stalled if it has failed,
+//! and waits long for another attempt or gets none.
 
 use std::collections::BTreeSet;
 
@@ -32,6 +33,7 @@ pub struct StalledTasks {
     pub working_tasks: BTreeSet<String>,
     /// An allocation has failed, and waits long for its replacement or gets none.
     pub has_failed_alloc: bool,
+    /// What Nomad will do by itself about all failing tasks.
     pub outlook: RetryOutlook,
     /// Every failing task is stalled, what it lacked is back, and it has not failed since.
     pub is_cause_undone: bool,
@@ -69,6 +71,7 @@ impl StalledTasks {
     }
 }
 
+/// Returns true if every failure of the current version names an outside system that still fails for the job.
 fn has_only_outside_faults<'e>(job: &'e CheckedJob<'e>, symptoms: &JobSymptoms<'_>) -> bool {
     let awaited = symptoms.failing_dependencies();
     // Starting batch work again could repeat the parts that have completed.
@@ -77,22 +80,25 @@ fn has_only_outside_faults<'e>(job: &'e CheckedJob<'e>, symptoms: &JobSymptoms<'
     }
     let is_outside_fault = |failing: FailingTask<'_>| {
         let error = failing.run.message().map(|message| job.cluster.error(message));
-        error.and_then(|error| Dependency::failing_in(&error)).is_some_and(|own| awaited.contains(&own))
+        error.and_then(|error| Dependency::failing_in(&error)).is_some_and(|dependency| awaited.contains(&dependency))
     };
-    // A task that kept crashing in this version, or that a suspect act made fail, would do so again.
     let Some(versions) = VersionRecord::of(job) else { return false };
-    let has_crashed = |stage: &StageFacts| {
-        let is_of_version = stage.until.is_none_or(|until| until.index > versions.deployed.job_modify_index);
-        let is_lasting = stage.symptom.check() == CheckId::CrashLoop || stage.cause().is_some();
-        let is_undone =
-            stage.cause().is_some_and(|cause| cause.version.is_some_and(|one| one < versions.deployed.version));
-        stage.symptom.scope().is_some() && is_of_version && is_lasting && !is_undone
-    };
     let mut failing = job.failing_tasks().iter().copied();
     failing.all(|failing| failing.run.version < versions.deployed.version || is_outside_fault(failing))
-        && !symptoms.stages().any(has_crashed)
+        && !symptoms.stages().any(|stage| would_fail_again(stage, &versions))
 }
 
+/// Returns true if the stage shows a task that kept crashing in the current version, or that a suspect act made fail.
+/// Such a task would fail again even if the outside system were back.
+fn would_fail_again(stage: &StageFacts, versions: &VersionRecord<'_>) -> bool {
+    let is_of_version = stage.until.is_none_or(|until| until.index > versions.deployed.job_modify_index);
+    let is_lasting = stage.symptom.check() == CheckId::CrashLoop || stage.cause().is_some();
+    let blamed_version = stage.cause().and_then(|cause| cause.version);
+    let is_undone = blamed_version.is_some_and(|version| version < versions.deployed.version);
+    stage.symptom.scope().is_some() && is_of_version && is_lasting && !is_undone
+}
+
+/// Returns true if the variable or the service that a cause took away has come back since the last failure.
 fn is_cause_undone<'e>(job: &'e CheckedJob<'e>, symptoms: &JobSymptoms<'_>, inputs: &mut AdviceInputs) -> bool {
     let lost = symptoms.causes().find_map(|cause| Some((cause, LostInput::lost_through(cause, job)?)));
     let Some((cause, input)) = lost else { return false };
@@ -122,7 +128,7 @@ impl<'e> LostInput<'e> {
         }
     }
 
-    /// The object whose change can bring the input back.
+    /// Returns the object whose change can bring the input back.
     fn target(&self) -> CheckTarget {
         match self {
             LostInput::Variable(key) => CheckTarget::Row(TableName::Variables, key.clone()),
@@ -130,7 +136,7 @@ impl<'e> LostInput<'e> {
         }
     }
 
-    /// When the variable was last written, or since when the service has worked again.
+    /// Returns when the variable was last written, or since when the service has worked again.
     fn renewed(&self, cluster: &ClusterView<'_>) -> Option<Mark> {
         match self {
             LostInput::Variable(key) => {
@@ -142,7 +148,7 @@ impl<'e> LostInput<'e> {
                 let job = CheckedJob::new(cluster, cluster.state.job(&provider.job)?);
                 let group = job.tracked.allocs.group(&provider.offer.group)?;
                 let works = provider.withdrawn.is_none() && group.count.working > 0 && job.failing_tasks().is_empty();
-                group.downtime?.until.filter(|_| works)
+                if works { group.downtime?.until } else { None }
             }
         }
     }

@@ -14,34 +14,52 @@ use crate::doctor::problems::repair::{ProblemRepair, RepairBasis, RepairKind};
 use crate::doctor::types::commands::NomadCommand;
 use crate::types::JobKey;
 
-/// `replaced` is the number of running allocations that a deployment has yet to update.
+/// A command that can repair a job or the scheduler.
 #[derive(Debug, PartialEq)]
 pub enum RepairStep {
     Revert(Revert),
     MakeEligible(IneligibleNode),
     Evaluate,
+    /// Forces the replacement of the failed allocations.
     Reschedule,
-    ReplaceAllocation { short_id: String },
+    ReplaceAllocation {
+        short_id: String,
+    },
+    /// Replaces all allocations of the job.
     ReplaceAllocations,
+    /// Makes a new version that runs the same tasks.
     Redeploy(NewVersion),
-    Resume { short_id: String, replaced: usize },
-    Promote { short_id: String, replaced: usize },
+    /// Resumes a paused deployment, which has yet to update `replaced` running allocations.
+    Resume {
+        short_id: String,
+        replaced: usize,
+    },
+    /// Promotes the canaries of a deployment, which has yet to update `replaced` running allocations.
+    Promote {
+        short_id: String,
+        replaced: usize,
+    },
     ResumeScheduler,
+    /// Makes the servers stop rejecting the registration of jobs.
     AcceptRegistrations,
 }
 
+/// Advice that is not offered as the repair, because it has a condition or a cost.
 #[derive(Debug, PartialEq)]
 pub enum Hint {
-    /// Nomad has stopped trying. The step makes it try again, and replaces so many allocations of an older version.
+    /// Nomad has stopped trying.
     GivenUp {
         reason: NoRetry,
         /// Nomad still tries some of the job's tasks again.
         is_partial: bool,
+        /// The step that makes Nomad try again, if that is advisable.
         step: Option<RepairStep>,
+        /// How many running allocations of an older version that step would replace.
         replaced: usize,
     },
     /// Nomad has stopped trying, and the job has a repair.
     NeedsRepair,
+    /// Another job, which this one needs, was stopped or scaled to 0.
     StartStoppedJob(ProblemHint),
     /// The step would continue a deployment whose version has only just become healthy.
     AfterTrial(RepairStep),
@@ -65,10 +83,12 @@ pub enum Objection {
     Unverified(TableSet),
 }
 
+/// What a revert would take away.
 #[derive(Debug, PartialEq)]
 pub enum RevertCost {
     RemovesGroups(Vec<String>),
     LowersScalingLimit,
+    /// The revert would replace this many working allocations.
     ReplacesWorking(usize),
 }
 
@@ -156,11 +176,14 @@ impl RepairStep {
         command.line()
     }
 
-    /// Returns the note of a revert without its changes, if the cause has listed them.
+    /// Returns a shorter note for a revert if the cause already lists the changes that it undoes, and otherwise `None`.
     pub fn note_beside(&self, cause: Option<&ProblemCause>) -> Option<String> {
         let RepairStep::Revert(revert) = self else { return None };
         let counts = if revert.must_keep_counts { "It keeps the current counts." } else { "" };
-        cause?.lists(&revert.undone).then(|| format!("{counts}{}", revert.promotion()).trim_start().to_owned())
+        if !cause?.lists(&revert.undone) {
+            return None;
+        }
+        Some(format!("{counts}{}", revert.promotion()).trim_start().to_owned())
     }
 
     fn note(&self) -> Option<String> {
@@ -222,6 +245,7 @@ impl Revert {
         format!("It {counts}undoes what has changed since version {}: {changes}.{}", self.version, self.promotion())
     }
 
+    /// Returns the sentence about canaries with a leading space, or an empty text.
     fn promotion(&self) -> &'static str {
         if self.may_need_promotion { " If Nomad starts canaries, promote them." } else { "" }
     }

@@ -1,4 +1,6 @@
 //! The symptoms of all open problems of one job, seen together.
+//!
+//! A problem has one *stage* for each symptom that it has had. A stage is *current* until its symptom ends.
 
 use std::collections::BTreeSet;
 
@@ -34,10 +36,12 @@ impl<'p> JobSymptoms<'p> {
         self.problems.iter().flat_map(|problem| problem.stage_facts())
     }
 
+    /// Returns the symptoms that have not ended.
     pub fn current(&self) -> impl Iterator<Item = &'p Symptom> {
         self.stages().filter(|stage| stage.until.is_none()).map(|stage| &stage.symptom)
     }
 
+    /// Returns true if a current symptom is one of this check.
     pub fn has(&self, check: CheckId) -> bool {
         self.current().any(|symptom| symptom.check() == check)
     }

@@ -30,6 +30,7 @@ pub enum VersionHealth {
 pub struct VersionRecord<'e> {
     job: &'e CheckedJob<'e>,
     pub history: VersionHistory<'e>,
+    /// The whole specification of the current version.
     pub current: Rc<Row>,
     /// The version that last changed more than a count, or the oldest copy of it that Nomad keeps.
     pub deployed: &'e Job,
@@ -49,19 +50,23 @@ impl<'e> VersionRecord<'e> {
         let current = job.cluster.stored.version(job.cluster.state.job(&job.row.key)?)?;
         let copies = std::iter::successors(history.numbered(job.row.version), |version| version.before());
         let oldest = copies.take_while(|version| changes_without_counts(version.row(), &current).is_empty()).last();
-        let deployed = oldest.and_then(|oldest| job.version(oldest.number())).map_or(job.row, |version| version);
+        let deployed: &Job = match oldest.and_then(|oldest| job.version(oldest.number())) {
+            Some(version) => version,
+            None => job.row,
+        };
         Some(VersionRecord { job, history, current, deployed })
     }
 
     /// Returns the newest version before an entry that is known to have worked.
     pub fn last_that_worked(&self, before: Index) -> Option<&'e Job> {
-        let mut pairs = self.history.jobs().zip(self.history.jobs().skip(1)).collect::<Vec<_>>().into_iter();
-        let (good, _) =
-            pairs.rfind(|(version, next)| version.job_modify_index < before && self.has_worked(version, next))?;
+        let versions_with_next: Vec<_> = self.history.jobs().zip(self.history.jobs().skip(1)).collect();
+        let (good, _) = versions_with_next
+            .into_iter()
+            .rfind(|(version, next)| version.job_modify_index < before && self.has_worked(version, next))?;
         Some(good)
     }
 
-    /// `next` is the next version that Nomad keeps.
+    /// Returns true if the version is known to have worked. `next` is the next version that Nomad keeps.
     fn has_worked(&self, version: &Job, next: &Job) -> bool {
         let job = self.job;
         if version.stop || version.groups.iter().all(|group| group.count == 0) {
@@ -105,13 +110,16 @@ impl<'e> VersionRecord<'e> {
             && (alloc.tracked.tasks.iter().any(has_failed) || (has_run_version && alloc.is_healthy() == Some(false)))
     }
 
+    /// Returns `Failing` if any allocation of the current version has failed. Otherwise it returns the worst health
+    /// among the groups that still have allocations of an older version.
     pub fn health(&self) -> VersionHealth {
         let job = self.job;
-        let deployments = job.deployments().into_iter().filter(|one| one.job_version >= self.deployed.version);
+        let deployments =
+            job.deployments().into_iter().filter(|deployment| deployment.job_version >= self.deployed.version);
         if deployments.flat_map(|deployment| &deployment.groups).any(|(_, group)| group.unhealthy > 0) {
             return VersionHealth::Failing;
         }
-        let mut of_groups = BTreeMap::new();
+        let mut health_of_groups = BTreeMap::new();
         for alloc in job.allocs().filter(|alloc| alloc.version() >= self.deployed.version) {
             let is_new = alloc.row.indexes.create > self.deployed.job_modify_index;
             if self.shows_failure(alloc) || (is_new && job.replaces_collected_failure(alloc)) {
@@ -119,14 +127,17 @@ impl<'e> VersionRecord<'e> {
             }
             if alloc.is_working() && (alloc.is_healthy() == Some(true) || alloc.row.deployment_id.is_empty()) {
                 let mut starts = alloc.tracked.tasks.iter().filter_map(|task| task.running_since);
-                let health = of_groups.entry(&alloc.row.task_group).or_insert(VersionHealth::JustHealthy);
+                let health = health_of_groups.entry(&alloc.row.task_group).or_insert(VersionHealth::JustHealthy);
                 if starts.all(|start| job.cluster.has_passed(TRIAL_RUN, start)) {
                     *health = VersionHealth::Working;
                 }
             }
         }
         let outdated = job.tracked.allocs.outdated.iter().filter_map(|id| job.cluster.state.alloc(id));
-        outdated.map(|alloc| of_groups.get(&alloc.task_group).copied().unwrap_or_default()).min().unwrap_or_default()
+        outdated
+            .map(|alloc| health_of_groups.get(&alloc.task_group).copied().unwrap_or_default())
+            .min()
+            .unwrap_or_default()
     }
 }
 

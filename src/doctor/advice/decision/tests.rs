@@ -1,3 +1,5 @@
+//! Tests which repair and which hints each situation of a job gets.
+
 use crate::doctor::cluster::retries::{Retry, RetryOutlook};
 use jiff::Timestamp;
 
@@ -9,6 +11,7 @@ use crate::doctor::problems::repair::RepairKind;
 /// Changes one fact of a situation.
 type Variation<T> = fn(&mut T);
 
+/// Returns the kind of the repair that is offered, or `None` if the job gets none or something speaks against it.
 fn kind(job: &JobSituation) -> Option<RepairKind> {
     let advice = decide(job);
     if advice.objection.is_some() { None } else { advice.repair.as_ref().map(RepairStep::kind) }
@@ -25,7 +28,7 @@ fn assert_only_without(job: &JobSituation, repair: RepairKind, objections: &[Var
     }
 }
 
-/// Returns a job with a suspect version for which nothing speaks but the variations.
+/// Returns a job whose failing version is a suspect. Only the variations give evidence for a revert.
 fn with_suspect(variations: &[Variation<RevertCandidate>]) -> JobSituation {
     let mut candidate = RevertCandidate { has_new_run_steadily: true, ..RevertCandidate::default() };
     for vary in variations {
@@ -38,6 +41,7 @@ fn waiting_deployments() -> [DeploymentState; 2] {
     [DeploymentState::AwaitingPromotion { short_id: "d".into() }, DeploymentState::Paused { short_id: "d".into() }]
 }
 
+/// Each of these facts alone speaks for a revert.
 const EVIDENCE: [Variation<RevertCandidate>; 4] = [
     |candidate| candidate.old_works_beside = true,
     |candidate| candidate.is_change_named = true,
@@ -109,7 +113,9 @@ fn a_placement_is_advised_only_if_it_spreads_no_failure() {
         |job| job.deployment = DeploymentState::Failed,
         |job| job.deployment = DeploymentState::Collected,
         |job| {
-            (job.deployment, job.version, job.outdated_allocs) = (DeploymentState::Running, VersionHealth::Failing, 2);
+            job.deployment = DeploymentState::Running;
+            job.version = VersionHealth::Failing;
+            job.outdated_allocs = 2;
         },
     ];
     let idle = JobSituation { lacks_evaluation: true, ..Default::default() };

@@ -1,3 +1,5 @@
+//! Tests when the problems of other jobs hold a repair back. Each second has one entry.
+
 use std::sync::Arc;
 
 use super::*;
@@ -32,23 +34,27 @@ fn with_repair(error: &str) -> Problem {
     problem
 }
 
+/// Returns the problem of a job that has had this error since second 90, and that Nomad keeps trying.
 fn trying(job: &str, error: &str) -> Problem {
     failure(job, 90, "alder", error, Vec::new())
 }
 
+/// Returns the problem of a job that could not reach the registry, and whose last attempt was at this second.
 fn given_up(second: u64) -> Problem {
     let mut problem = trying("stuck", UNREACHABLE);
     Arc::make_mut(problem.links.facts.as_mut().unwrap()).stages[0].details.given_up = Some(moment(second));
     problem
 }
 
+/// Returns the problem of a job that could not reach the registry, and that recovered at this second.
 fn ended(second: u64, kind: EndingKind) -> Problem {
     let ending = Some(ProblemEnding { kind, recovered: true, act: None, retry: None }.into());
     Problem { open: false, until: Some(moment(second)), ending, ..trying("back", UNREACHABLE) }
 }
 
-fn is_held_back(own_error: &str, others: &[Problem]) -> bool {
-    let mut problems = [&[with_repair(own_error)], others].concat();
+/// Returns true if the repair of a job with this error becomes a hint beside the other problems.
+fn is_held_back(error: &str, others: &[Problem]) -> bool {
+    let mut problems = [&[with_repair(error)], others].concat();
     settle_repairs(&mut problems);
     assert_eq!(problems[0].repair.is_none(), problems[0].hints.len() == 1);
     problems[0].repair.is_none()
