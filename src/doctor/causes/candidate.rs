@@ -15,7 +15,7 @@ pub struct Candidate {
     /// The version that the act made, if it updated the job that has the symptom.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<u64>,
-    /// The job whose outage passed the effect on.
+    /// The name of the provider, such as `prod/db`, if the act hit that job, and its outage caused the symptom.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub through: Option<String>,
     /// The steps from the act to the symptom. They are for the reader, and the decision ignores them.
@@ -71,6 +71,7 @@ impl Candidate {
         self
     }
 
+    /// Adds the evidence only if `holds` is true.
     pub fn with_if(self, holds: bool, evidence: CauseEvidence) -> Self {
         if holds { self.with(evidence) } else { self }
     }

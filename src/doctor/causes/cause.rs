@@ -1,5 +1,8 @@
 //! A cause as data: an act, the links from it to a symptom, and how far the log proves them.
 //!
+//! An *operation* is a series of similar acts by one sender, such as the drains of a rolling upgrade. A *provider* is a
+//! job that offers a service or a CSI plugin to other jobs.
+//!
 //! Ledgers store these types, and JSON shows them, so their names must stay, and a new field needs a default.
 
 use std::sync::Arc;
@@ -22,6 +25,7 @@ pub struct ProblemCause {
     pub time: Option<Timestamp>,
     /// The name of a token or a workload, if the evidence has it.
     pub by: Option<String>,
+    /// The accessor ID of the sender's token.
     pub accessor: Option<String>,
     /// A clause that includes the sender: `ci updated prod/web to version 3`.
     pub text: String,
@@ -34,7 +38,7 @@ pub struct ProblemCause {
     /// The job whose outage passed the effect on, as `prod/db`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub through: Option<String>,
-    /// `None` for a wrong count, and for a cause that an older release stored.
+    /// What was done to which object. It is `None` for a wrong count, and for a cause that an older release stored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) act: Option<Arc<CauseAct>>,
     /// The steps from the act to the symptom, in order.
@@ -79,16 +83,14 @@ pub(crate) enum CauseLink {
     NewOnNode,
     /// The write made a template restart the task.
     TemplateRestart,
-    /// The task reads a variable whose last write came after the symptom, and whose earlier writes are not in the evidence.
-    UnseenWrites {
-        variable: String,
-    },
+    /// The task reads a variable whose last write came after the symptom, and whose earlier writes are not in the
+    /// evidence.
+    UnseenWrites { variable: String },
     /// The node may have died before the symptom, although Nomad marked it as down only afterwards.
     NoticedLate,
     /// The ACL policy was bound to the job's workload identity.
-    WorkloadPolicy {
-        job: String,
-    },
+    WorkloadPolicy { job: String },
+    /// The act took down a service that the job `reader` reads.
     ServiceDown {
         service: String,
         reader: String,
@@ -97,41 +99,23 @@ pub(crate) enum CauseLink {
         provider: Option<String>,
     },
     /// The act updated a job that provides the service, and that is not known to have failed.
-    ProviderUpdated {
-        service: String,
-        reader: String,
-    },
-    PluginDown {
-        plugin: String,
-        user: String,
-    },
-    /// So many nodes fitted the job, and this one was the last to leave.
-    LastFittingNode {
-        of: usize,
-    },
+    ProviderUpdated { service: String, reader: String },
+    /// The act took down a CSI plugin that `user` needs, which names a job or a volume.
+    PluginDown { plugin: String, user: String },
+    /// This node was the last to leave, `of` all those that fitted the job.
+    LastFittingNode { of: usize },
     /// The host volumes that the job asks for are on the node.
-    VolumesOnNode {
-        volumes: Vec<String>,
-    },
-    /// So many other nodes that fit the job went down, or lost capacity, at the same time.
-    NodesLostTogether {
-        others: usize,
-    },
+    VolumesOnNode { volumes: Vec<String> },
+    /// This many other nodes that fit the job went down, or lost capacity, at the same time.
+    NodesLostTogether { others: usize },
     /// The act took away nodes that fit the job.
-    CapacityLost {
-        resource: Resource,
-    },
+    CapacityLost { resource: Resource },
     /// The act placed allocations on the nodes that fit the job.
-    CapacityUsed {
-        resource: Resource,
-    },
-    PortHeld {
-        port: i64,
-        node: String,
-    },
-    Preemption {
-        by: String,
-    },
+    CapacityUsed { resource: Resource },
+    /// The act placed an allocation that holds the port which the job needs.
+    PortHeld { port: i64, node: String },
+    /// The act made the job `by` preempt other allocations.
+    Preemption { by: String },
 }
 
 impl CauseLink {
@@ -146,7 +130,7 @@ impl CauseLink {
         matches!(self, CauseLink::ServiceDown { .. } | CauseLink::ProviderUpdated { .. } | CauseLink::PluginDown { .. })
     }
 
-    /// Whether the link is one from the whole operation, rather than from the one act.
+    /// Returns true if the link leads from the act's whole operation, rather than from the one act.
     pub fn is_from_operation(&self) -> bool {
         matches!(self, CauseLink::CapacityLost { .. } | CauseLink::CapacityUsed { .. } | CauseLink::NewOnNode)
     }
@@ -194,6 +178,7 @@ impl ProblemCause {
         }
     }
 
+    /// Identifies the act's operation, or the act itself if it is not part of one.
     pub(crate) fn identity(&self) -> CauseIdentity {
         match &self.operation {
             Some(operation) => CauseIdentity::Operation(operation.first.index),
@@ -213,7 +198,7 @@ impl ProblemCause {
         ProblemCause { by: sender.map(|sender| sender.name.clone()), accessor, ..self }
     }
 
-    /// The changes to a job that the act made.
+    /// Returns the changes to a job that the act made.
     pub(crate) fn job_changes(&self) -> &[JobChange] {
         match self.act.as_ref().map(|act| &act.change) {
             Some(

@@ -1,9 +1,15 @@
-//! Chooses the cause among the candidates, and derives its basis. Nothing else in raftscope sets a basis.
+//! Chooses the cause among the candidates, and derives its *basis*: proven or only suspected. Nothing else in raftscope
+//! sets a basis.
 //!
-//! A candidate is a suspect if something speaks for it and nothing clears it. The suspect with the strongest evidence
-//! is chosen. Among equals the latest is chosen, because the job could still work until that act. It is only suspected,
-//! unless the evidence links it to the symptom and nothing speaks against it. A suspect of the job itself usually
-//! goes before one that a provider passes on.
+//! A *candidate* is an act with the evidence for and against it, and `evidence.rs` gives each kind of evidence a
+//! weight.
+//!
+//! 1. A candidate is a *suspect* if something speaks for it and nothing clears it.
+//! 2. The suspect with the strongest evidence is chosen. Among equals the latest is chosen, because the job could still
+//!    work until that act.
+//! 3. An act on the job itself usually goes before an act on a *provider*, which is a job whose service it reads.
+//! 4. The chosen act is proven only if the evidence links it to the symptom, and nothing speaks against it.
+//! 5. One other suspect, a *rival*, can be named as the alternative.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -16,12 +22,14 @@ use crate::doctor::cluster::acts::KnownAct;
 
 /// Sorts the candidates with the chosen one first, and returns it as the cause.
 pub fn decide(candidates: &mut [Candidate]) -> Option<ProblemCause> {
-    candidates.sort_by_cached_key(|one| {
-        Reverse((one.is_suspect(), !one.is_weakened(), one.support(), one.act.index, one.act.what.object.clone()))
+    candidates.sort_by_cached_key(|candidate| {
+        let strength = (candidate.is_suspect(), !candidate.is_weakened(), candidate.support());
+        Reverse((strength, candidate.act.index, candidate.act.what.object.clone()))
     });
-    let own = candidates.iter().position(|own| candidates.first().is_some_and(|best| goes_before_provider(own, best)));
-    if let Some(leading) = own.and_then(|position| candidates.get_mut(..=position)) {
-        leading.rotate_right(1);
+    let best = candidates.first()?;
+    if let Some(position) = candidates.iter().position(|candidate| goes_before_provider(candidate, best)) {
+        // This moves that candidate to the front, and keeps the order of the others.
+        candidates[..=position].rotate_right(1);
     }
     let (chosen, others) = candidates.split_first()?;
     if !chosen.is_suspect() {
@@ -34,7 +42,7 @@ pub fn decide(candidates: &mut [Candidate]) -> Option<ProblemCause> {
     let mut cause = as_cause(chosen, basis(&chosen.evidence, has_likely_rival));
     if cause.is_proven() {
         // Each of two drains can take one allocation, and then both are causes.
-        let second = rivals.into_iter().find(|rival| [chosen, rival].iter().all(|one| one.is_proven_eviction()));
+        let second = rivals.into_iter().find(|rival| chosen.is_proven_eviction() && rival.is_proven_eviction());
         cause.alternative = second.map(|second| Arc::new(as_cause(second, CauseBasis::Proven)));
     } else {
         let second = rivals.into_iter().find(|rival| is_worth_naming(rival, chosen));
@@ -43,16 +51,18 @@ pub fn decide(candidates: &mut [Candidate]) -> Option<ProblemCause> {
     Some(cause)
 }
 
+/// Returns true if an act on the job itself goes before the `best` candidate, which is an act on a provider.
+///
 /// A job keeps a suspect of its own, even if a job that it needs is down. The exception is an act with which the job
 /// went on working until its provider failed.
-fn goes_before_provider(own: &Candidate, passed_on: &Candidate) -> bool {
-    let is_later = own.support() == Weight::Plausible && own.act.index > passed_on.act.index;
-    passed_on.through.is_some()
-        && passed_on.support() < Weight::Proves
-        && own.through.is_none()
-        && own.is_suspect()
-        && !own.is_weakened()
-        && (is_later || own.support() >= passed_on.support().min(Weight::Likely))
+fn goes_before_provider(direct: &Candidate, best: &Candidate) -> bool {
+    let is_later = direct.support() == Weight::Plausible && direct.act.index > best.act.index;
+    best.through.is_some()
+        && best.support() < Weight::Proves
+        && direct.through.is_none()
+        && direct.is_suspect()
+        && !direct.is_weakened()
+        && (is_later || direct.support() >= best.support().min(Weight::Likely))
 }
 
 fn basis(evidence: &BTreeSet<CauseEvidence>, has_likely_rival: bool) -> CauseBasis {
@@ -62,20 +72,23 @@ fn basis(evidence: &BTreeSet<CauseEvidence>, has_likely_rival: bool) -> CauseBas
     if is_linked && !is_disputed { CauseBasis::Proven } else { CauseBasis::Suspected }
 }
 
-/// An update is not named alone if a node or another act may be at fault, because people would revert it. Any further
-/// suspect must be likely, and point to another person.
+/// Returns true if a rival should be named beside a chosen act that is only suspected.
 fn is_worth_naming(rival: &Candidate, chosen: &Candidate) -> bool {
-    // A provider yields to a nearer act on the job itself. One that may work yields to the job's deploy in any case.
+    // An act on a provider is named only if the act on the job itself did not come after it. The mere update of a
+    // provider is not named beside an update of the job.
     if rival.through.is_some() && chosen.through.is_none() {
-        let is_update = rival.has(CauseEvidence::ProviderUpdated) && chosen.version.is_none();
-        return !chosen.act.at().is_after(rival.act.at()) && (rival.support() > Weight::Possible || is_update);
+        let is_provider_update = rival.has(CauseEvidence::ProviderUpdated) && chosen.version.is_none();
+        return !chosen.act.at().is_after(rival.act.at()) && (rival.support() > Weight::Possible || is_provider_update);
     }
+    // An update is not named alone if a node or another act may be at fault, because people would revert it.
     if chosen.version.is_some() && rival.version.is_none() {
         return true;
     }
+    // A plausible act on the job itself is named beside an act on a provider.
     if rival.support() >= Weight::Plausible && chosen.through.is_some() != rival.through.is_some() {
         return true;
     }
+    // Any other rival must be likely, about as strong as the chosen act, and the act of another person.
     let is_comparable = rival.support() == chosen.support() || chosen.support() == Weight::Corroborates;
     is_comparable && rival.support() >= Weight::Likely && rival.act.accessor != chosen.act.accessor
 }
@@ -88,6 +101,7 @@ fn as_cause(candidate: &Candidate, basis: CauseBasis) -> ProblemCause {
 }
 
 impl Candidate {
+    /// Returns the weight of the strongest evidence for the candidate, or `Neutral` if nothing speaks for it.
     fn support(&self) -> Weight {
         self.evidence.iter().map(|evidence| evidence.weight()).fold(Weight::Neutral, Weight::max)
     }

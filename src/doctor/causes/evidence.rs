@@ -1,4 +1,5 @@
-//! The kinds of evidence for and against a candidate. Ledgers store their names, so those must stay.
+//! The kinds of evidence for and against a candidate, which is an act that may explain a symptom. Each kind has a
+//! weight, and a clause for `doctor -v`. Ledgers store the names of the kinds, so those must stay.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,6 +12,7 @@ pub enum Weight {
     Weakens,
     /// The act cannot be proven.
     Limits,
+    /// The evidence is neither for nor against the act.
     Neutral,
     /// This weight and the next three make the act a suspect, and differ only in rank.
     Possible,
@@ -19,6 +21,7 @@ pub enum Weight {
     Strong,
     /// The act is proven unless another suspect is at least likely.
     Corroborates,
+    /// The act is proven unless other evidence limits, weakens or clears it.
     Proves,
 }
 

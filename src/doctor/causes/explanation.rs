@@ -1,4 +1,7 @@
 //! The candidates of one symptom, and the cause that was chosen among them. Ledgers store it.
+//!
+//! A *candidate* is an act that may explain the symptom, with the evidence for and against it. The candidates are kept
+//! so that the choice can be made again when more evidence arrives.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -30,7 +33,8 @@ pub struct CauseExplanation {
     /// How full the nodes were, if the symptom is a lack of room.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub room: Option<FreeRoom>,
-    /// The tables that the search needed, and that the evidence does not have whole. No ledger is made of such evidence.
+    /// The tables that the search needed, and that the evidence does not have whole. No ledger is made of such
+    /// evidence.
     #[serde(skip)]
     pub(crate) gaps: TableSet,
 }
@@ -49,8 +53,10 @@ impl CauseExplanation {
 
     /// Looks for the cause of a symptom that began at `since`.
     pub fn find<'e>(cause_query: CauseQuery<'e>, since: Mark, cluster: &'e ClusterView<'e>) -> Self {
-        let room =
-            if let CauseQuery::Job(job, JobCauseQuery::Placement) = cause_query { FreeRoom::of(job) } else { None };
+        let room = match cause_query {
+            CauseQuery::Job(job, JobCauseQuery::Placement) => FreeRoom::of(job),
+            _ => None,
+        };
         CauseExplanation {
             room,
             ..CauseExplanation::search(cluster, || finders::candidates(cause_query, since, cluster))
@@ -68,7 +74,8 @@ impl CauseExplanation {
         CauseExplanation { gaps, ..CauseExplanation::of(candidates) }
     }
 
-    /// Adds what the job has shown since the search. It returns `None` if that changes nothing.
+    /// Adds what the job has shown since the search: how its other allocations fare, whether undoing the cause has
+    /// helped, and how full the nodes are now. It returns `None` if that changes nothing.
     pub fn with_hindsight(&self, cause_query: &CauseQuery<'_>) -> Option<Self> {
         match cause_query {
             CauseQuery::Job(job, JobCauseQuery::TaskFailure(failing)) if self.cause.is_some() => {
@@ -97,13 +104,17 @@ impl CauseExplanation {
         self.cause.as_ref()
     }
 
+    /// Returns true if release 0.4.0 or an earlier one stored the cause, which therefore has no candidates.
     pub fn is_from_earlier_release(&self) -> bool {
         self.cause.is_some() && self.candidates.is_empty()
     }
 
     /// Returns the candidates. Those of an earlier release are its cause and its second suspect.
     pub fn candidates(&self) -> Cow<'_, [Candidate]> {
-        let (Some(cause), []) = (&self.cause, &self.candidates[..]) else { return Cow::Borrowed(&self.candidates) };
+        let Some(cause) = &self.cause else { return Cow::Borrowed(&self.candidates) };
+        if !self.candidates.is_empty() {
+            return Cow::Borrowed(&self.candidates);
+        }
         let evidence = if cause.is_proven() { CauseEvidence::StoredAsProven } else { CauseEvidence::StoredAsSuspect };
         let second =
             cause.alternative.as_ref().and_then(|second| Candidate::of_cause(second, CauseEvidence::CameBefore));
@@ -120,21 +131,20 @@ impl CauseExplanation {
         let before = self.candidates();
         let mut candidates = before.to_vec();
         change(&mut candidates);
-        (candidates != *before).then(|| CauseExplanation {
-            room: self.room.clone(),
-            gaps: self.gaps,
-            ..CauseExplanation::of(candidates)
-        })
+        if candidates == *before {
+            return None;
+        }
+        Some(CauseExplanation { room: self.room.clone(), gaps: self.gaps, ..CauseExplanation::of(candidates) })
     }
 
     /// Adds the acts that a later search has found for a symptom that began at `since`. For the acts that both searches
     /// have, the first one counts, because garbage collection and newer task events remove evidence.
     pub fn with_later(&self, later: &CauseExplanation, since: Mark) -> Self {
         let merged = self.revised(|candidates| {
-            for found in &later.candidates {
-                if !candidates.iter().any(|known| known.act.is_same(&found.act)) {
-                    let is_too_late = found.act.at().is_after(since) && !found.has(CauseEvidence::BrokeDriver);
-                    candidates.push(found.clone().with_if(is_too_late, CauseEvidence::FailedBefore));
+            for new in &later.candidates {
+                if !candidates.iter().any(|earlier| earlier.act.is_same(&new.act)) {
+                    let is_too_late = new.act.at().is_after(since) && !new.has(CauseEvidence::BrokeDriver);
+                    candidates.push(new.clone().with_if(is_too_late, CauseEvidence::FailedBefore));
                 }
             }
         });
@@ -144,7 +154,7 @@ impl CauseExplanation {
         }
     }
 
-    /// Takes what is now known of an operation. It returns `None` unless that is news for one of the acts.
+    /// Gives the acts that are part of an operation the latest record of it. It returns `None` if that changes nothing.
     pub fn with_operation(&self, operation: &Arc<Operation>, is_member: impl Fn(Index) -> bool) -> Option<Self> {
         if !self.candidates().iter().any(|candidate| is_member(candidate.act.index)) {
             return None;

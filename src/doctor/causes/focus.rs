@@ -22,6 +22,7 @@ pub struct ChangeFocus<'f> {
     pub group: &'f str,
     /// `None` stands for any task of the group.
     pub task: Option<&'f str>,
+    /// The fields that can cause the symptom, in the order of their likelihood.
     pub fields: SuspectFields,
     /// The names in the error or in the scheduler's reason.
     pub subjects: &'f [String],
@@ -30,8 +31,11 @@ pub struct ChangeFocus<'f> {
 /// The change that bears most on the symptom sorts first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct ChangeRank {
+    /// The change is in another task or group.
     is_elsewhere: bool,
+    /// The error does not name the new value.
     is_unnamed: bool,
+    /// The position of the changed field among the suspect fields.
     field_position: usize,
 }
 
@@ -79,8 +83,8 @@ impl<'f> ChangeFocus<'f> {
             Some(setting) => self.rank_of_setting(setting, rows),
             None => self.rank_of_path(&change.path(), rows),
         };
-        let is_own = |name: &str| name == self.group || tasks.iter().any(|task| task.name() == name);
-        ChangeRank { is_elsewhere: !change.within().is_none_or(is_own), ..rank }
+        let is_in_focus = |name: &str| name == self.group || tasks.iter().any(|task| task.name() == name);
+        ChangeRank { is_elsewhere: !change.within().is_none_or(is_in_focus), ..rank }
     }
 
     fn rank_of_setting(self, setting: &SettingChange, rows: &[&Row]) -> ChangeRank {
@@ -95,7 +99,8 @@ impl<'f> ChangeFocus<'f> {
         rank
     }
 
-    /// The rows in focus show whether an error names a value that is too secret to be in the change.
+    /// Ranks the change of a field. `rows` are the parts of the job in focus. Their values show whether the error names
+    /// one that is too secret to be in the change.
     fn rank_of_path(self, path: &[&str], rows: &[&Row]) -> ChangeRank {
         let is_named = !path.is_empty() && texts_in(values_at(rows, path)).iter().any(|text| self.has_subject(text));
         let field_position = self.fields.rank(path).unwrap_or(usize::MAX);

@@ -1,7 +1,7 @@
 //! Chooses between the cause that an earlier replay stored for a problem, and the one that a later replay finds.
 //!
-//! The later replay began at a snapshot, and may not see the cause. So the stored cause stays for as long as the symptom
-//! does, unless an earlier release only guessed it and the later replay knows better.
+//! The later replay began at a snapshot, and may not see the cause. So the stored cause stays for as long as the
+//! symptom does, unless an earlier release only guessed it and the later replay knows better.
 
 use super::cause::ProblemCause;
 use super::evidence::CauseEvidence;
@@ -11,10 +11,13 @@ use crate::doctor::cluster::acts::ActChange;
 use crate::types::Index;
 
 pub struct CauseHandover<'h> {
+    /// The explanation that the earlier replay stored.
     pub stored: &'h CauseExplanation,
+    /// The explanation that the later replay has found.
     pub found: &'h CauseExplanation,
     /// The start of the stored symptom.
     pub since: Mark,
+    /// Both replays saw the same symptom.
     pub is_same_symptom: bool,
     /// The later replay has an error that names a system outside Nomad.
     pub names_outside_system: bool,
@@ -25,9 +28,10 @@ pub struct CauseHandover<'h> {
 impl CauseHandover<'_> {
     pub fn choose(&self) -> CauseExplanation {
         let CauseHandover { stored, found, since, .. } = *self;
+        // An act that came after the symptom began cannot have caused it.
         let late = found.cause().filter(|cause| cause.index > since.index);
         if !self.is_same_symptom {
-            // A restore brings back only what was wrong before.
+            // A restore brings back only what was wrong before, so it is not the cause of the new symptom.
             return if late.is_some_and(ProblemCause::is_restore) {
                 CauseExplanation::default()
             } else {
@@ -35,14 +39,15 @@ impl CauseHandover<'_> {
             };
         }
         let Some(cause) = stored.cause().filter(|cause| !cause.is_first_registration()) else {
-            // A cause without candidates, such as that of a wrong count, cannot be weighed against others.
+            // Nothing worth keeping was stored. The new candidates are weighed if there are any. A cause without
+            // candidates, such as that of a wrong count, is taken as it is, unless it came too late.
             return match (stored.cause(), late) {
                 (None, _) if !found.is_from_earlier_release() => stored.with_later(found, since),
                 (_, None) => found.clone(),
                 (_, Some(_)) => CauseExplanation::default(),
             };
         };
-        let has_answer = found.cause().is_some_and(|own| own.act.is_some()) || self.names_outside_system;
+        let has_answer = found.cause().is_some_and(|cause| cause.act.is_some()) || self.names_outside_system;
         let knows_better = self.replayed_from.is_some_and(|first| cause.index > first)
             || (cause.act.is_none() && has_answer)
             || found.supersedes(stored);
@@ -51,8 +56,8 @@ impl CauseHandover<'_> {
         }
         // 0.4.0 proved an update too readily, and this replay cannot check it.
         let doubted = stored.revised(|candidates| {
-            let updates = candidates.iter_mut().filter(|one| one.version.is_some());
-            for update in updates.filter(|one| one.has(CauseEvidence::StoredAsProven)) {
+            let updates = candidates.iter_mut().filter(|candidate| candidate.version.is_some());
+            for update in updates.filter(|candidate| candidate.has(CauseEvidence::StoredAsProven)) {
                 update.add(CauseEvidence::UnseenActs);
             }
         });

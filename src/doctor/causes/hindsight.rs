@@ -27,7 +27,8 @@ use crate::types::Index;
 /// A version that fails on this many nodes does not fail because of its nodes.
 const MANY_NODES: usize = 3;
 
-/// Compares each suspect update with the other allocations of the group.
+/// Compares each suspect update with the other allocations of the group, and adds to it what they show: that the old
+/// version fails too or still starts, that undoing the update did not help, or that it works on other nodes.
 pub fn of_failure<'e>(job: &CheckedJob<'e>, failing: FailingTask<'e>, candidates: &mut [Candidate]) {
     let is_suspect_update = |candidate: &Candidate| candidate.version.is_some() && candidate.is_suspect();
     if job.is_child() || !candidates.iter().any(is_suspect_update) {
@@ -60,17 +61,20 @@ pub fn of_failure<'e>(job: &CheckedJob<'e>, failing: FailingTask<'e>, candidates
     }
 }
 
-/// Any version can crash once.
+/// Returns true if the failure is more than a single crash, which any version can have.
 fn is_repeated(failing: FailingTask<'_>) -> bool {
     failing.run.count > 1
         || failing.run.failure.is_at_start()
         || failing.alloc.row.client_status() == ClientStatus::Failed
 }
 
+/// Compares the allocations of a suspect version with those of the others.
 struct VersionComparison<'c, 'e> {
     job: &'c CheckedJob<'e>,
+    /// All allocations of the failing task's group.
     allocs: &'c [CheckedAlloc<'e>],
     failing: FailingTask<'e>,
+    /// The number of the suspect version.
     version: u64,
     /// The failures like that of `failing`, in the suspect version and the later ones.
     failures: Vec<FailingTask<'e>>,
@@ -95,7 +99,8 @@ impl VersionComparison<'_, '_> {
         Some(alloc.tracked.ended_run(task, probation)?.started)
     }
 
-    /// A version after the last that failed may be the repair, so its allocations do not count.
+    /// Returns true if the suspect version runs steadily on a node where it has not failed. A version after the last
+    /// that failed may be the repair, so its allocations do not count.
     fn works_on_other_nodes(&self, update: Index) -> bool {
         let Some(last_failed) = self.failures.iter().map(|failing| failing.run.version).max() else { return false };
         let nodes = self.failing_nodes();
@@ -107,6 +112,8 @@ impl VersionComparison<'_, '_> {
         })
     }
 
+    /// Returns true if a task of an older version has started and works, while the suspect version keeps failing.
+    ///
     /// An outside fault often breaks only new starts, and can pass. So the old version must have started between two
     /// failures of the new one, and its node must not be the difference.
     fn old_version_starts(&self) -> bool {
@@ -125,6 +132,7 @@ impl VersionComparison<'_, '_> {
         false
     }
 
+    /// Returns true if a later version has undone the suspect one, and fails in the same way.
     fn fails_after_undoing(&self) -> bool {
         let mut versions = BTreeSet::new();
         for failing in self.failures.iter().filter(|failing| failing.run.version > self.version) {
@@ -155,6 +163,7 @@ pub fn is_undone<'e>(job: &'e CheckedJob<'e>, cause: &ProblemCause) -> bool {
         && (undone.index < unplaced.last.index || lacks_room())
 }
 
+/// Returns when a later version undid the cause, or when the nodes that it took away were all back.
 fn time_of_undoing<'e>(job: &'e CheckedJob<'e>, cause: &ProblemCause) -> Option<Mark> {
     if let Some(version) = cause.version {
         let is_later = !job.is_child() && job.row.version > version;
@@ -176,7 +185,7 @@ fn time_of_undoing<'e>(job: &'e CheckedJob<'e>, cause: &ProblemCause) -> Option<
     let mut last = node.tracked.last_arrival()?.at;
     for other in job.cluster.known_nodes().filter(|other| suits(other.tracked)) {
         if other.takes_work() {
-            last = other.tracked.last_arrival().map_or(last, |turn| turn.at.max_by_entry(last));
+            last = other.tracked.last_arrival().map_or(last, |arrival| arrival.at.max_by_entry(last));
         } else if absence(other).is_some_and(|act| act.index >= cause.index) {
             return None;
         }

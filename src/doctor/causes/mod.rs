@@ -8,6 +8,7 @@
 //!
 //! `cause.rs` has the released form of the chosen candidate, and `words.rs` makes its sentence. `focus.rs` orders the
 //! changes in that sentence. `handover.rs` chooses between a stored cause and the one that a later replay finds.
+//! `naming.rs` says whether an error names what an update changed, and `room.rs` how full the nodes were.
 
 pub mod candidate;
 pub mod cause;

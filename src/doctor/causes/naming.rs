@@ -1,4 +1,8 @@
 //! Compares a client's error with what changed between two versions of a job.
+//!
+//! The *subjects* of an error are the names that it is about, such as an image, a host or a key. An update is accused
+//! if it added all the subjects that the job spells out. It is cleared if the error is about something that it left
+//! alone.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,6 +28,7 @@ impl TaskChange<'_> {
     pub fn evidence_in(&self, error: &ClientError) -> Option<CauseEvidence> {
         use FailureReason::*;
         let ErrorKind { step, reason } = error.kind;
+        // These count the subjects that the update has added, and those that the job had before.
         let mut added = 0;
         let mut kept = 0;
         for subject in &error.subjects {
@@ -98,12 +103,13 @@ fn artifact_logins<'r>(job: &'r Row, group: &str) -> BTreeMap<&'r str, Vec<&'r s
     logins.filter(|(_, logins)| !logins.is_empty()).collect()
 }
 
-/// Returns the name at a position of a text, unless it is only a part of another name.
+/// Returns the name that has `length` bytes at the position `at` of a text, unless it is only a part of another name.
 fn whole_name(text: &str, at: usize, length: usize, kind: ErrorKind) -> Option<&str> {
     use FailedStep::{ConsulRead, Pull, ServiceQuery, VariableRead, VaultRead};
     const QUOTES: [char; 2] = ['"', '`'];
     let (before, rest) = text.split_at_checked(at)?;
     let (name, after) = rest.split_at_checked(length)?;
+    // These are the characters that continue a name in this step, apart from letters and digits.
     let punctuation = match kind.step {
         // A `secret` block has its path in a field of its own.
         VariableRead | VaultRead if name == text => return Some(name),
@@ -144,8 +150,8 @@ pub fn reads_environment(job: &Row, group: &str, class: FieldClass) -> bool {
 /// Returns the texts and the keys in these fields of one task, or of all tasks of the group.
 fn task_texts<'r>(job: &'r Row, group: &str, task: Option<&str>, class: FieldClass) -> Vec<&'r str> {
     let mut values = Vec::new();
-    for own in JobModel::of(job).select_tasks(group, task) {
-        values.extend(JobLevel::Task.fields_of(class).map(|field| &own.row()[field]));
+    for task in JobModel::of(job).select_tasks(group, task) {
+        values.extend(JobLevel::Task.fields_of(class).map(|field| &task.row()[field]));
     }
     texts_in(values)
 }

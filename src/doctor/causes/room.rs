@@ -19,7 +19,7 @@ use crate::types::JobKey;
 
 const MAX_HOLDERS: usize = 3;
 
-/// Ledgers store this type, and JSON shows it.
+/// How full the nodes were when a job found no room. Ledgers store this type, and JSON shows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FreeRoom {
     /// When the nodes were looked at.
@@ -35,6 +35,7 @@ pub struct FreeRoom {
     free: i64,
     /// The jobs that held the most. A parent stands for its runs.
     holders: Vec<RoomHolder>,
+    /// What all jobs apart from `holders` held together.
     held_by_others: i64,
 }
 
@@ -55,9 +56,11 @@ impl FreeRoom {
         let group = RefusedGroup::first_of(job)?;
         let resource = group.scarce_resource()?;
         let mut nodes = suitable_nodes(job, &group.name, resource);
-        nodes.retain(|one| one.lacks_resource || !job.is_on_every_node());
-        if nodes.iter().any(|one| !one.is_too_small) {
-            nodes.retain(|one| !one.is_too_small);
+        // A system job needs room on each node, so only those that lack it matter.
+        nodes.retain(|node| node.lacks_resource || !job.is_on_every_node());
+        // A node that could not hold the group even if it were empty matters only if all are like that.
+        if nodes.iter().any(|node| !node.is_too_small) {
+            nodes.retain(|node| !node.is_too_small);
         }
         let mut amounts_by_node = Vec::new();
         let mut usages = Vec::new();
@@ -83,20 +86,24 @@ impl FreeRoom {
         })
     }
 
-    /// The need is that of the last refusal, so the room must be too. The scheduler reports a refusal before it places
-    /// the allocations that do fit. Once the last of them has a place, the room no longer explains anything.
+    /// Returns true if the nodes must be looked at again, because the scheduler has refused the job again or has placed
+    /// a part of it since. It reports a refusal before it places the allocations that do fit. Once all of them have a
+    /// place, the room no longer explains anything.
     pub fn is_outdated(&self, job: &CheckedJob<'_>) -> bool {
         let is_all_placed = job.short_since().is_some() && job.unplaced_group().is_none();
         job.tracked.unplaced.as_ref().is_some_and(|unplaced| unplaced.last.index > self.at.index)
             || (job.tracked.allocs.last_placed > self.at.index && !is_all_placed)
     }
 
-    /// `birch had 200 MB free; of its 2000 MB, hog held 1800 MB`.
+    /// Returns a clause such as `birch had 200 MB free; of its 2000 MB, hog held 1800 MB`.
     pub fn words(&self) -> String {
         let FreeRoom { resource, node, nodes, .. } = self;
         let [free, capacity] = [self.free, self.capacity].map(|amount| resource.amount(amount));
-        let mut held: Vec<_> =
-            self.holders.iter().map(|one| format!("{} held {}", one.job, resource.amount(one.amount))).collect();
+        let mut held: Vec<_> = self
+            .holders
+            .iter()
+            .map(|holder| format!("{} held {}", holder.job, resource.amount(holder.amount)))
+            .collect();
         if self.held_by_others > 0 {
             held.push(format!("and other jobs held {}", resource.amount(self.held_by_others)));
         }
@@ -111,7 +118,9 @@ impl FreeRoom {
 /// A node that lacks nothing but room for the group.
 struct SuitableNode<'e> {
     node: CheckedNode<'e>,
+    /// The node has too little of the resource free.
     lacks_resource: bool,
+    /// The node could not hold the group even if it were empty.
     is_too_small: bool,
 }
 
@@ -123,8 +132,10 @@ fn suitable_nodes<'e>(job: &'e CheckedJob<'e>, group: &str, resource: Resource) 
             .filter(|node| next.may_be_wanted_on(*node))
             .filter_map(|node| {
                 let fit = next.compare(node);
-                let lacks_resource =
-                    fit.unmet.iter().any(|own| matches!(own.need, Need::Resource { name, .. } if *name == resource));
+                let lacks_resource = fit
+                    .unmet
+                    .iter()
+                    .any(|unmet| matches!(unmet.need, Need::Resource { name, .. } if *name == resource));
                 fit.is_usable().then_some(SuitableNode { node, lacks_resource, is_too_small: fit.is_too_small() })
             })
             .collect::<Vec<_>>()
@@ -135,16 +146,16 @@ fn suitable_nodes<'e>(job: &'e CheckedJob<'e>, group: &str, resource: Resource) 
 /// Returns true if no suitable node has enough of the scarce resource now.
 pub fn has_no_room<'e>(job: &'e CheckedJob<'e>, group: &RefusedGroup) -> bool {
     let Some(resource) = group.scarce_resource() else { return false };
-    suitable_nodes(job, &group.name, resource).iter().all(|one| one.lacks_resource)
+    suitable_nodes(job, &group.name, resource).iter().all(|node| node.lacks_resource)
 }
 
 /// Returns the jobs on these nodes, the largest first.
 fn holders(cluster: &ClusterView<'_>, usages: &[Cow<'_, NodeUsage>], resource: Resource) -> Vec<RoomHolder> {
     let mut amounts = BTreeMap::<JobKey, i64>::new();
-    for one in usages.iter().flat_map(|usage| usage.occupants()) {
-        let parent = cluster.state.job(&one.job).and_then(|job| job.parent());
-        let amount = amounts.entry(parent.unwrap_or_else(|| one.job.clone())).or_default();
-        *amount = amount.saturating_add(one.demand.of(resource));
+    for occupant in usages.iter().flat_map(|usage| usage.occupants()) {
+        let parent = cluster.state.job(&occupant.job).and_then(|job| job.parent());
+        let amount = amounts.entry(parent.unwrap_or_else(|| occupant.job.clone())).or_default();
+        *amount = amount.saturating_add(occupant.demand.of(resource));
     }
     amounts.retain(|_, amount| *amount > 0);
     let mut holders: Vec<_> =

@@ -1,4 +1,4 @@
-//! The clause that says what a cause is.
+//! Words a cause as a clause: its act, and then the links from the act to the symptom.
 
 use super::candidate::Candidate;
 use super::cause::{CauseLink, ProblemCause};
@@ -15,10 +15,11 @@ use crate::fsm::id::Id;
 /// A cause names this many changes, and counts the rest.
 const NAMED_CHANGES: usize = 3;
 
-/// The first change bears on the symptom, so it is named even if it would otherwise be noise.
+/// Lists the changes of a node. The first bears on the symptom, so it is named even if it would otherwise be noise.
 fn changes_of_node(changes: &[NodeChange]) -> String {
     let others = changes.iter().skip(1).filter(|change| change.significance() != NodeSignificance::Noise);
-    first_of(&node_changes(&changes.first().into_iter().chain(others).cloned().collect::<Vec<_>>()), NAMED_CHANGES)
+    let named: Vec<_> = changes.first().into_iter().chain(others).cloned().collect();
+    first_of(&node_changes(&named), NAMED_CHANGES)
 }
 
 impl ChangedObject {
@@ -39,9 +40,11 @@ impl ChangedObject {
 }
 
 impl CauseAct {
-    /// `ci updated prod/web to version 3`, or without a sender, `prod/web was updated to version 3`.
+    /// Returns a clause such as `ci updated prod/web to version 3`, or without a sender, `prod/web was updated to
+    /// version 3`.
     pub fn words(&self, sender: Option<&str>) -> String {
         let object = self.object.words();
+        // `done_to` words a request in the active or the passive voice, and `done` does so for the act's own object.
         let done_to = |verb: &str, object: &str, rest: &str| match sender {
             Some(sender) => format!("{sender} {verb} {object}{rest}"),
             None => format!("{object} was {verb}{rest}"),
@@ -143,7 +146,8 @@ impl ProblemCause {
 }
 
 impl CauseLink {
-    /// The words that follow the act, with their separator. A link that only says why the act is blamed has none.
+    /// Returns the words that follow the act, with their separator. A link that only says why the act is blamed has
+    /// none.
     pub fn words(&self) -> String {
         match self {
             CauseLink::NamedInError

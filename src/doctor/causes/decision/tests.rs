@@ -1,3 +1,5 @@
+//! Tests which candidate is chosen as the cause, and when it counts as proven.
+
 use super::*;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence::*;

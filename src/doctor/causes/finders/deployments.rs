@@ -1,4 +1,6 @@
-//! Why a deployment fails. The version that it rolls out is to blame only if its allocations are.
+//! Proposes the acts that explain why a deployment failed, or why the scheduler replaced allocations.
+//!
+//! The version that a failed deployment rolls out is to blame only if its allocations are.
 
 use super::providers::RootSearch;
 use super::{placement, tasks};
@@ -14,6 +16,7 @@ use crate::types::Index;
 pub fn of_failure<'e>(job: &'e CheckedJob<'e>, deployment: &Deployment, at: Mark) -> Vec<Candidate> {
     let mut allocs: Vec<_> = job.allocs().filter(|alloc| alloc.row.deployment_id == deployment.id).collect();
     allocs.sort_by_key(|alloc| (alloc.row.indexes.create, &alloc.row.id));
+    // An allocation that did not become healthy was either taken off its node, or was too slow. A slow one says more.
     let mut first_displacement = None;
     for alloc in allocs.iter().filter(|alloc| alloc.is_healthy() != Some(true)) {
         let displacement = placement::displacement(job.cluster, *alloc, at.index);
@@ -35,10 +38,11 @@ pub fn of_failure<'e>(job: &'e CheckedJob<'e>, deployment: &Deployment, at: Mark
 /// Proposes the version that a deployment rolls out. Only a version's first deployment follows from it.
 pub fn deployed(job: &CheckedJob<'_>, deployment: &Deployment, evidence: CauseEvidence, since: Mark) -> Vec<Candidate> {
     let submitted = deployment.job_spec_modify_index;
-    let mut all = job.cluster.state.deployments_of(&deployment.job);
-    if submitted > since.index.0
-        || all.any(|other| other.job_spec_modify_index == submitted && other.indexes.create < deployment.indexes.create)
-    {
+    let mut deployments = job.cluster.state.deployments_of(&deployment.job);
+    let is_earlier_attempt = |other: &Deployment| {
+        other.job_spec_modify_index == submitted && other.indexes.create < deployment.indexes.create
+    };
+    if submitted > since.index.0 || deployments.any(|other| is_earlier_attempt(other)) {
         return Vec::new();
     }
     job.history()
@@ -48,7 +52,8 @@ pub fn deployed(job: &CheckedJob<'_>, deployment: &Deployment, evidence: CauseEv
         .collect()
 }
 
-/// Proposes the updates for which the scheduler can have stopped the allocations of a version. A scaling replaces none.
+/// Proposes the updates up to `entry` for which the scheduler can have stopped the allocations of the version
+/// `stopped`. A scaling replaces none. The update is proven if it is the only one.
 pub fn of_replacement(job: &CheckedJob<'_>, stopped: u64, entry: Index) -> Vec<Candidate> {
     let history = job.history();
     let mut updates: Vec<_> = history.until(entry).take_while(|version| version.number() > stopped).collect();

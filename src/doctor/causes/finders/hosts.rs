@@ -1,9 +1,11 @@
-//! Proposes the changes of the node on which a task fails: new versions, a broken driver, or a property that it reads.
+//! Proposes the changes of the node on which a task fails: new versions of its software, such as the kernel or Docker,
+//! a broken driver, or a property that the task reads.
 
 use foldhash::HashSet;
 
 use super::tasks::{IssueKind, TaskSymptom};
 use crate::cluster::acts::node_changes::{NodeChange, NodeField, NodeValue, is_version};
+use crate::cluster::health::Mark;
 use crate::cluster::health::counts::AllocPhase;
 use crate::cluster::health::nodes::NodeTransitionKind;
 use crate::cluster::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SOON_AFTER_DEPLOY};
@@ -25,7 +27,7 @@ struct NewVersions<'e> {
     elsewhere: Vec<CheckedAlloc<'e>>,
 }
 
-/// The property and the new value, if the change is one of a version.
+/// Returns the name of the property and its new value, if the change is that of a software's version.
 fn new_version(change: &NodeChange) -> Option<(String, &str)> {
     match change {
         NodeChange::Value { field: field @ NodeField::Attribute(key), to: NodeValue::Text(to), .. }
@@ -37,76 +39,98 @@ fn new_version(change: &NodeChange) -> Option<(String, &str)> {
     }
 }
 
+/// Returns the node's last registration with a new version of some software.
 fn upgrade(node: KnownNode<'_>) -> Option<KnownAct> {
     nodes::last_change(node, |change| new_version(change).is_some())
 }
 
-/// Returns `None` if the task has never worked, or if it has worked on a node with the same new versions.
+/// Returns the upgrade of the allocation's node, or else its arrival, if that brought versions which are new to the
+/// task. It returns `None` if the task has never worked, or if it has worked on a node with the same new versions.
 fn new_versions<'e>(
     job: &CheckedJob<'e>,
     alloc: CheckedAlloc<'e>,
     symptom: &TaskSymptom<'_>,
 ) -> Option<NewVersions<'e>> {
     let cluster = job.cluster;
-    let node = job.cluster.known_node(&alloc.row.node_id)?;
+    let node = cluster.known_node(&alloc.row.node_id)?;
     let upgraded = upgrade(node).filter(|act| !act.at().is_after(symptom.since));
-    let joined = node.tracked.last(&[NodeTransitionKind::Joined]).filter(|turn| turn.at.index > job.row.indexes.create);
+    let joined = node.tracked.last(&[NodeTransitionKind::Joined]).map(|transition| transition.at);
+    let joined = joined.filter(|at| at.index > job.row.indexes.create);
     if upgraded.is_none() && joined.is_none() {
         return None;
     }
-    let mut allocs = job.all_allocs(&alloc.row.task_group);
-    let host = |other: &CheckedAlloc<'e>| cluster.known_node(&other.row.node_id);
+    let allocs = job.all_allocs(&alloc.row.task_group);
     let worked: Vec<_> =
         allocs.iter().copied().filter(|other| other.has_run_well(job, symptom.task, cluster.now)).collect();
-    let act = match upgraded {
-        Some(act) => {
-            let ActChange::Reregistered { changes } = &act.what.change else { return None };
-            let versions: Vec<_> = changes.iter().filter_map(new_version).collect();
-            // An allocation that started before its node was upgraded shows nothing about the new versions.
-            let has_versions = |other: &CheckedAlloc<'e>| {
-                host(other).is_some_and(|host| {
-                    versions.iter().all(|(name, value)| host.tracked.property(name) == Some(value))
-                        && upgrade(host).is_none_or(|act| act.index < other.row.indexes.create)
-                })
-            };
-            if worked.iter().any(has_versions) {
-                return None;
-            }
-            allocs.retain(|other| !has_versions(other));
-            act
-        }
-        None => {
-            let known: HashSet<_> = worked.iter().filter_map(host).flat_map(|host| host.tracked.versions()).collect();
-            let versions: Vec<_> = node.tracked.versions().filter(|version| !known.contains(version)).collect();
-            let has_any = |host: KnownNode<'_>| host.tracked.versions().any(|version| versions.contains(&version));
-            if versions.is_empty() || known.is_empty() {
-                return None;
-            }
-            allocs.retain(|other| !host(other).is_some_and(has_any));
-            let last_host = worked.iter().max_by_key(|other| (other.row.indexes.create, &other.row.id)).and_then(host);
-            let mut instead_of: Vec<_> =
-                last_host.into_iter().flat_map(|host| host.tracked.versions()).map(str::to_owned).collect();
-            instead_of.retain(|old| node.tracked.versions().all(|own| own != old));
-            let change = ActChange::Joined { versions: versions.into_iter().map(str::to_owned).collect(), instead_of };
-            cluster.event(joined?.at, node.object(), change)
-        }
+    let new_versions = match upgraded {
+        Some(act) => versions_of_upgrade(node, act, allocs, &worked)?,
+        None => versions_of_arrival(node, joined?, allocs, &worked)?,
     };
-    (!worked.is_empty()).then_some(NewVersions { act, elsewhere: allocs })
+    (!worked.is_empty()).then_some(new_versions)
 }
 
-/// Adds the upgrade or the arrival of the node, if the task has not worked on a node like it, and what that means for
-/// the `updates` of the job.
+/// Returns `None` if the task has worked with the versions of this upgrade. `allocs` are those of the task's group, and
+/// `worked` are those of them in which the task has run well.
+fn versions_of_upgrade<'e>(
+    node: KnownNode<'e>,
+    act: KnownAct,
+    mut allocs: Vec<CheckedAlloc<'e>>,
+    worked: &[CheckedAlloc<'e>],
+) -> Option<NewVersions<'e>> {
+    let ActChange::Reregistered { changes } = &act.what.change else { return None };
+    let versions: Vec<_> = changes.iter().filter_map(new_version).collect();
+    // An allocation that started before its node was upgraded shows nothing about the new versions.
+    let has_versions = |alloc: &CheckedAlloc<'e>| {
+        node.cluster.known_node(&alloc.row.node_id).is_some_and(|host| {
+            versions.iter().all(|(name, value)| host.tracked.property(name) == Some(value))
+                && upgrade(host).is_none_or(|act| act.index < alloc.row.indexes.create)
+        })
+    };
+    if worked.iter().any(has_versions) {
+        return None;
+    }
+    allocs.retain(|alloc| !has_versions(alloc));
+    Some(NewVersions { act, elsewhere: allocs })
+}
+
+/// Returns `None` if the task has worked with every version that the new node has. `allocs` are those of the task's
+/// group, and `worked` are those of them in which the task has run well.
+fn versions_of_arrival<'e>(
+    node: KnownNode<'e>,
+    joined: Mark,
+    mut allocs: Vec<CheckedAlloc<'e>>,
+    worked: &[CheckedAlloc<'e>],
+) -> Option<NewVersions<'e>> {
+    let host_of = |alloc: &CheckedAlloc<'e>| node.cluster.known_node(&alloc.row.node_id);
+    let proven: HashSet<_> = worked.iter().filter_map(host_of).flat_map(|host| host.tracked.versions()).collect();
+    let untried: Vec<_> = node.tracked.versions().filter(|version| !proven.contains(version)).collect();
+    if untried.is_empty() || proven.is_empty() {
+        return None;
+    }
+    let has_untried = |host: KnownNode<'_>| host.tracked.versions().any(|version| untried.contains(&version));
+    allocs.retain(|alloc| !host_of(alloc).is_some_and(has_untried));
+    let last_host = worked.iter().max_by_key(|alloc| (alloc.row.indexes.create, &alloc.row.id)).and_then(host_of);
+    let mut instead_of: Vec<_> =
+        last_host.into_iter().flat_map(|host| host.tracked.versions()).map(str::to_owned).collect();
+    instead_of.retain(|old| node.tracked.versions().all(|version| version != old));
+    let change = ActChange::Joined { versions: untried.into_iter().map(str::to_owned).collect(), instead_of };
+    Some(NewVersions { act: node.cluster.event(joined, node.object(), change), elsewhere: allocs })
+}
+
+/// Adds the upgrade or the arrival of the node to the `candidates`, if the task has not worked on a node like it. Each
+/// update of the job among them then gets the evidence that the node may be at fault instead.
 pub fn add_new_versions<'e>(
     job: &CheckedJob<'e>,
     alloc: CheckedAlloc<'e>,
     symptom: &TaskSymptom<'_>,
-    updates: &mut Vec<Candidate>,
+    candidates: &mut Vec<Candidate>,
 ) {
     let now = job.cluster.now;
     let Some(NewVersions { act, mut elsewhere }) = new_versions(job, alloc, symptom) else { return };
     let changed = act.at();
     let runs_other_work = has_started_other_work(job, alloc, changed.index);
-    // An allocation that lived through the upgrade for some time fails for another reason.
+    // An allocation that lived through the upgrade for some time fails for another reason. So does one on a node
+    // that changed long ago and runs other work.
     let has_survived = alloc.row.indexes.create < changed.index && !symptom.since.is_within(SOON_AFTER_DEPLOY, changed);
     if has_survived || (runs_other_work && !symptom.since.is_within(RECENT_CHANGE, changed)) {
         return;
@@ -121,7 +145,7 @@ pub fn add_new_versions<'e>(
     }
     let works_elsewhere = elsewhere.iter().any(|other| other.has_run_well(job, symptom.task, now));
     for update in
-        updates.iter_mut().filter(|update| update.version.is_some() && !update.has(CauseEvidence::NamedInError))
+        candidates.iter_mut().filter(|update| update.version.is_some() && !update.has(CauseEvidence::NamedInError))
     {
         if works_elsewhere {
             update.add(CauseEvidence::WorksOnOlderNodes);
@@ -131,7 +155,7 @@ pub fn add_new_versions<'e>(
             update.add(CauseEvidence::NodeChanged);
         }
     }
-    updates.push(Candidate::new(act, CauseEvidence::NewOnNode));
+    candidates.push(Candidate::new(act, CauseEvidence::NewOnNode));
 }
 
 /// Returns true if the allocation's node has started another job since this entry, apart from system jobs.

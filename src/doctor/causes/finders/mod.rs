@@ -1,7 +1,10 @@
 //! Proposes the acts that bear on a symptom, each with the evidence for and against it. No finder chooses a cause.
 //!
-//! - `tasks.rs` answers for a task that fails or waits, with `updates.rs`, `hosts.rs`, `variables.rs` and `services.rs`.
-//! - `placement.rs` answers for a group that does not fit, with `requirements.rs`, `capacity/`, `ports.rs` and `storage.rs`.
+//! - `tasks.rs` answers for a task that fails or waits, with `updates.rs`, `hosts.rs`, `variables.rs` and
+//!   `services.rs`.
+//! - `placement.rs` answers for a group that does not fit, with `requirements.rs`, `capacity/`, `ports.rs` and
+//!   `storage.rs`.
+//! - `deployments.rs` answers for a deployment that fails or waits, and for the allocations that an update replaced.
 //! - `providers.rs` goes on to the job that provides a service or a plugin.
 
 mod capacity;
@@ -26,6 +29,7 @@ use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::types::cause_query::{CauseQuery, JobCauseQuery};
 use providers::RootSearch;
 
+/// Returns the candidates for a symptom that began at `since`. The query is the question that its check has asked.
 pub fn candidates<'e>(cause_query: CauseQuery<'e>, since: Mark, cluster: &'e ClusterView<'e>) -> Vec<Candidate> {
     match cause_query {
         CauseQuery::Nothing => Vec::new(),

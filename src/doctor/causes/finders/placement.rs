@@ -1,7 +1,10 @@
 //! Proposes acts for a task group that needs a node, or that no node fits any more.
 //!
 //! What stopped an allocation is why the group needs a node. It is not why the group finds none: that follows from the
-//! obstacle on the nodes that came closest.
+//! *blocker*, which is the obstacle on the nodes that came closest.
+//!
+//! An *eviction* is the drain or the loss of an allocation's node. A *displacement* is an eviction or a preemption.
+//! Wherever a function takes the entry `by`, it ignores the acts after that entry.
 
 use super::{capacity, ports, requirements, storage};
 use crate::cluster::acts::placement::UnplacedGroup;
@@ -41,6 +44,8 @@ pub fn of_absence<'e>(job: &'e CheckedJob<'e>, group: &str, since: Mark) -> Vec<
     of_refusal(job, RefusedGroup::of(job, &UnplacedGroup::without_nodes(group)), since).unwrap_or_default()
 }
 
+/// Proposes the acts for a group that has found no node since that moment: first those that explain its blocker, then
+/// the evictions of its allocations, the nodes that left, and the versions that changed what it asks for.
 fn of_refusal<'e>(job: &'e CheckedJob<'e>, group: RefusedGroup, since: Mark) -> Option<Vec<Candidate>> {
     let needs = job.needs();
     let needs = needs.group(&group.name)?;
@@ -54,6 +59,7 @@ fn of_refusal<'e>(job: &'e CheckedJob<'e>, group: RefusedGroup, since: Mark) -> 
     };
     // If something else has taken the room, a drain or a higher count only makes the group ask for it.
     let is_room_taken = candidates.iter().any(|other| other.is_suspect() && !other.has(CauseEvidence::ReducedRoom));
+    // The nodes suit the group, but each can hold only some of its allocations, and there are too few of them.
     let lacks_nodes = !is_room_taken && group.limits_count();
     let mut more = Vec::new();
     for alloc in displaced {
@@ -61,6 +67,7 @@ fn of_refusal<'e>(job: &'e CheckedJob<'e>, group: RefusedGroup, since: Mark) -> 
             continue;
         };
         let still_fits = job.cluster.known_node(&alloc.row.node_id).is_none_or(|node| needs.may_fit(node.tracked));
+        // If the group could not have stayed on that node anyway, the eviction only brought the problem to light.
         if !still_fits || candidates.iter().any(|other| other.has(CauseEvidence::TookPort)) {
             more.push(Candidate::new(act, CauseEvidence::StartedAgain));
         } else if lacks_nodes || (candidates.is_empty() && group.blockers == [Blocker::AbsentNode]) {
@@ -69,13 +76,13 @@ fn of_refusal<'e>(job: &'e CheckedJob<'e>, group: RefusedGroup, since: Mark) -> 
             more.push(Candidate::new(act, CauseEvidence::CameBefore));
         }
     }
-    if lacks_nodes {
-        more.extend(last_departure(job, needs, since));
+    if lacks_nodes && let Some(departure) = last_departure(job, needs, since) {
+        more.push(departure);
     }
     let is_count_at_fault = lacks_nodes && candidates.is_empty();
     more.extend(requirements::of_group(job, &group, needs, since, is_count_at_fault));
     for candidate in more {
-        if !candidates.iter().any(|known| known.act.is_same(&candidate.act)) {
+        if !candidates.iter().any(|other| other.act.is_same(&candidate.act)) {
             candidates.push(candidate);
         }
     }
@@ -95,7 +102,7 @@ fn add_canary(job: &CheckedJob<'_>, since: Mark, candidates: &mut Vec<Candidate>
     let history = job.history();
     let version = history.current_at(since.index).filter(|version| since.is_within(TIME_TO_PLACE, version.at()));
     if let Some(deploy) = version.and_then(|version| Candidate::update(version, CauseEvidence::NeedsCanary)) {
-        candidates.retain(|known| !known.act.is_same(&deploy.act));
+        candidates.retain(|other| !other.act.is_same(&deploy.act));
         candidates.push(deploy);
     }
 }
@@ -121,7 +128,7 @@ pub fn of_removal<'e>(job: &'e CheckedJob<'e>, group: &str, node: CheckedNode<'e
     last.map(|alloc| displacement(job.cluster, alloc, job.cluster.now.index)).unwrap_or_default()
 }
 
-/// The allocations of the group that nothing has replaced, without those that it no longer wants.
+/// Returns the allocations of the group that nothing has replaced, without the ended ones that it no longer wants.
 fn displaced<'e>(job: &'e CheckedJob<'e>, group: &str) -> Vec<CheckedAlloc<'e>> {
     let mut allocs = job.all_allocs(group);
     allocs.retain(|alloc| !job.is_replaced(*alloc) && (!alloc.row.is_terminal() || job.is_missed(*alloc)));
@@ -132,8 +139,10 @@ fn displaced<'e>(job: &'e CheckedJob<'e>, group: &str) -> Vec<CheckedAlloc<'e>> 
 fn missing_need<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds, blockers: &[Blocker], by: Index) -> Vec<Candidate> {
     let mut candidates = storage::of_group(job, needs, blockers);
     candidates.retain(|candidate| candidate.act.index <= by);
-    if candidates.is_empty() {
-        candidates.extend(last_fitting_node(job, needs, by));
+    if candidates.is_empty()
+        && let Some(departure) = last_fitting_node(job, needs, by)
+    {
+        candidates.push(departure);
     }
     candidates
 }
@@ -156,7 +165,8 @@ pub fn displacement<'e>(cluster: &'e ClusterView<'e>, alloc: CheckedAlloc<'e>, b
     eviction(cluster, alloc, by).map(|act| Candidate::new(act, CauseEvidence::TookAllocation)).into_iter().collect()
 }
 
-/// Returns the drain or the loss of the allocation's node. A failure to place it is written before the plan that stops it.
+/// Returns the drain or the loss of the allocation's node. The allocation need not have ended yet, because the failure
+/// to place its replacement is written before the plan that stops it.
 pub fn eviction<'e>(cluster: &'e ClusterView<'e>, alloc: CheckedAlloc<'e>, by: Index) -> Option<KnownAct> {
     let row = alloc.row;
     if row.client_status() == ClientStatus::Lost
@@ -179,6 +189,7 @@ fn last_fitting_node<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds, by: Index)
         let act = if fits { nodes::absence(node) } else { nodes::unfitness(node, job, needs) };
         match act.filter(|act| act.index <= by && needs.has_known_constraints(node.tracked)) {
             Some(act) => departures.push((node, act)),
+            // A node that fits is still there, so the lack of nodes is not the reason.
             None if fits && job.cluster.state.node(node.id).is_some() => return None,
             None => {}
         }
@@ -195,7 +206,7 @@ fn last_fitting_node<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds, by: Index)
         last = last.linked(CauseLink::LastFittingNode { of: count });
     }
     let volumes = needs.host_volumes.iter().flat_map(|need| need.offers(node.tracked)).map(|(name, _)| name.to_owned());
-    let volumes: Vec<_> = volumes.into_iter().collect();
+    let volumes: Vec<_> = volumes.collect();
     Some(if volumes.is_empty() { last } else { last.linked(CauseLink::VolumesOnNode { volumes }) })
 }
 

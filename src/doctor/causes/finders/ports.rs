@@ -1,4 +1,4 @@
-//! The act by which another job came to hold a port that a group needs.
+//! Proposes the act by which another job came to hold a static port that a group needs.
 
 use crate::cluster::health::Mark;
 use crate::cluster::health::acts::ActTarget;
@@ -23,25 +23,18 @@ pub fn holder<'e>(job: &'e CheckedJob<'e>, group: &str, port: i64, since: Mark) 
     if job.group(group)?.count > nodes.len() as i64 {
         return None;
     }
-    let holds_port = |alloc: &CheckedAlloc<'_>| alloc.tracked.ports.iter().any(|held| held.number == port);
-    // An update of the holder replaces its allocations, and the port stays taken.
-    let first_in_line = |alloc: CheckedAlloc<'e>| {
-        let before = |later: &CheckedAlloc<'e>| {
-            cluster.alloc(&later.row.previous).filter(|one| one.row.indexes.create < later.row.indexes.create)
-        };
-        let is_alike = |earlier: &CheckedAlloc<'_>| holds_port(earlier) && earlier.row.transition.migrate != Some(true);
-        std::iter::successors(Some(alloc), |later| before(later).filter(is_alike)).last()
-    };
     let purges = cluster.health.acts.on(&ActTarget::Job(job.row.key.clone())).iter().filter(|act| act.is_deletion);
+    // The job has existed since its last purge if it was registered again, and otherwise since its creation.
     let has_existed_since = purges.map(|act| act.at.index).next_back().unwrap_or(job.row.indexes.create);
     let is_after_placement = |first: CheckedAlloc<'_>| first.row.indexes.create > job.tracked.allocs.last_placed;
     let allocs = nodes.iter().flat_map(|node| cluster.allocs_on(&node.row.id));
-    let holders = allocs.filter(|alloc| alloc.row.job_key != job.row.key && holds_port(alloc));
-    let recent = holders.filter_map(|alloc| Some((alloc, first_in_line(alloc)?))).filter(|(_, first)| {
+    let holders = allocs.filter(|alloc| alloc.row.job_key != job.row.key && holds_port(*alloc, port));
+    let takers = holders.map(|holder| PortTaker { holder, first: first_holder(job, holder, port) });
+    let recent = takers.filter(|PortTaker { first, .. }| {
         (has_existed_since..=since.index).contains(&first.row.indexes.create)
             && (is_after_placement(*first) || since.is_within(RECENT_CHANGE, first.tracked.placed))
     });
-    let (_, first) = recent.max_by_key(|(alloc, first)| (first.row.indexes.create, &alloc.row.id))?;
+    let first = recent.max_by_key(|taker| (taker.first.row.indexes.create, &taker.holder.row.id))?.first;
     let object = ChangedObject::Job(first.row.job_key.clone());
     let act = request_for(job, first).unwrap_or_else(|| cluster.event(first.tracked.placed, object, ActChange::Placed));
     let link = CauseLink::PortHeld { port, node: cluster.host_of(first.row) };
@@ -50,7 +43,31 @@ pub fn holder<'e>(job: &'e CheckedJob<'e>, group: &str, port: i64, since: Mark) 
     Some(Candidate::new(act, evidence).linked(link).with_if(has_unseen_predecessor, CauseEvidence::UnseenActs))
 }
 
-/// The version that asked for the allocation or for its port. An allocation that only replaces another has none.
+/// An allocation that holds the port now, and the first of those that it has replaced on that port.
+struct PortTaker<'e> {
+    holder: CheckedAlloc<'e>,
+    first: CheckedAlloc<'e>,
+}
+
+fn holds_port(alloc: CheckedAlloc<'_>, port: i64) -> bool {
+    alloc.tracked.ports.iter().any(|held| held.number == port)
+}
+
+/// Goes back from an allocation to the one that took the port. An update of the holding job replaces its allocations,
+/// and the port stays taken. A migration takes the port anew, on another node.
+fn first_holder<'e>(job: &CheckedJob<'e>, mut alloc: CheckedAlloc<'e>, port: i64) -> CheckedAlloc<'e> {
+    while let Some(previous) = job.cluster.alloc(&alloc.row.previous)
+        && previous.row.indexes.create < alloc.row.indexes.create
+        && holds_port(previous, port)
+        && previous.row.transition.migrate != Some(true)
+    {
+        alloc = previous;
+    }
+    alloc
+}
+
+/// Returns the version that asked for the allocation or for its port. An allocation that only replaces another has
+/// none.
 fn request_for<'e>(job: &'e CheckedJob<'e>, holder: CheckedAlloc<'e>) -> Option<KnownAct> {
     let cluster = job.cluster;
     let row = holder.row;

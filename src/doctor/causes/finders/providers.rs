@@ -25,17 +25,19 @@ use crate::doctor::cluster::nodes;
 use crate::doctor::cluster::view::ClusterView;
 use crate::types::JobKey;
 
-/// This bounds the depth of the recursion.
+/// The search follows at most this many jobs of which each needs the next. That bounds the depth of the recursion.
 const LONGEST_CHAIN: usize = 12;
 
 /// The search for the cause of one symptom. It explains each provider once, however many paths lead there.
 #[derive(Default)]
 pub struct RootSearch {
+    /// The cause that was found for each provider and what it offers, or `None` if it has none.
     explained: RefCell<HashMap<(JobKey, JobDependency), Option<Candidate>>>,
 }
 
 impl RootSearch {
-    /// Proposes what took a provider down, without any evidence that this matters to `user`.
+    /// Proposes what took a provider down. `user` is the job that needs the provider. The caller adds the evidence that
+    /// this outage matters to that job.
     pub fn cause_of<'e>(
         &self,
         outage: ProviderOutage<'_>,
@@ -48,21 +50,28 @@ impl RootSearch {
             return None;
         }
         let key = (job.clone(), offer.dependency.clone());
-        if let Some(known) = self.explained.borrow().get(&key) {
-            return known.clone();
+        if let Some(cause) = self.explained.borrow().get(&key) {
+            return cause.clone();
         }
         cluster.chain.borrow_mut().push(user.unwrap_or(job).clone());
         let mut candidates = self.candidates(outage, cluster);
         cluster.chain.borrow_mut().pop();
-        let found =
-            decide(&mut candidates).zip(candidates.into_iter().next()).map(|(cause, Candidate { act, links, .. })| {
-                Candidate { links, through: Some(job_name(job)), ..act.into() }
-                    .with_if(!cause.is_proven(), CauseEvidence::ProviderUncertain)
-            });
-        self.explained.borrow_mut().insert(key, found.clone());
-        found
+        let cause = decide(&mut candidates);
+        // `decide` has moved the chosen candidate to the front.
+        let root = match (cause, candidates.into_iter().next()) {
+            (Some(cause), Some(Candidate { act, links, .. })) => {
+                let root = Candidate { links, through: Some(job_name(job)), ..act.into() };
+                Some(root.with_if(!cause.is_proven(), CauseEvidence::ProviderUncertain))
+            }
+            _ => None,
+        };
+        self.explained.borrow_mut().insert(key, root.clone());
+        root
     }
 
+    /// Proposes the acts for the first of these that applies to the provider: it was stopped, no longer offers the
+    /// service, was scaled to 0, has a failing task, cannot be placed, waits for a template, fails its health checks,
+    /// has lost its registration, or has lost its allocations.
     fn candidates<'e>(&self, outage: ProviderOutage<'_>, cluster: &'e ClusterView<'e>) -> Vec<Candidate> {
         let ProviderOutage { provider, since } = outage;
         let group = &*provider.offer.group;
@@ -79,8 +88,8 @@ impl RootSearch {
             let version = history.changes(group, FieldClass::Count, since.index).next();
             return version.map(|version| super::of_state(version.act())).into_iter().collect();
         }
-        let is_own = |alloc: &CheckedAlloc<'_>| *alloc.row.task_group == *group;
-        if let Some(&failing) = job.failing_tasks().iter().find(|failing| is_own(&failing.alloc)) {
+        let is_in_group = |alloc: &CheckedAlloc<'_>| *alloc.row.task_group == *group;
+        if let Some(&failing) = job.failing_tasks().iter().find(|failing| is_in_group(&failing.alloc)) {
             return or_failure(tasks::of_failure(job, failing, self), job, failing.run.first);
         }
         if job.tracked.unplaced.as_ref().is_some_and(|unplaced| !unplaced.is_superseded) {
@@ -91,12 +100,12 @@ impl RootSearch {
         if let Some(candidates) = live.find_map(|alloc| tasks::of_template(job, *alloc, self)) {
             return or_failure(candidates, job, since);
         }
-        if let Some(alloc) = job.failing_checks().chain(job.unhealthy()).find(is_own) {
+        if let Some(alloc) = job.failing_checks().chain(job.unhealthy()).find(is_in_group) {
             let since = alloc.tracked.failing_checks_since(cluster.now);
             return or_failure(tasks::of_delay(job, alloc, since, self), job, since);
         }
         if let Some(missing) =
-            job.all_missing_registrations().into_iter().rfind(|one| one.service == provider.offer.name)
+            job.all_missing_registrations().into_iter().rfind(|missing| missing.service == provider.offer.name)
         {
             return or_failure(missing.deletion.map(super::of_state).into_iter().collect::<Vec<_>>(), job, since);
         }
@@ -114,8 +123,8 @@ fn or_failure(candidates: Vec<Candidate>, provider: &CheckedJob<'_>, since: Mark
     vec![super::of_state(failure).with_if(since.or_earlier, CauseEvidence::UnseenActs)]
 }
 
-/// A node dies before Nomad misses its heartbeat. This proposes the last such node, if all allocations of the providers
-/// were on nodes that Nomad gave up just after a symptom began at `since`.
+/// Proposes the last death of a node, with its provider, if all allocations of the providers were on nodes that Nomad
+/// marked as down just after a symptom began at `since`. A node dies some time before Nomad misses its heartbeat.
 pub fn unnoticed_death<'e>(
     providers: &[&'e Provider],
     since: Mark,
@@ -125,10 +134,8 @@ pub fn unnoticed_death<'e>(
     for provider in providers.iter().filter(|provider| provider.withdrawn.is_none()) {
         for row in cluster.state.allocs_of(&provider.job).filter(|row| *row.task_group == provider.offer.group) {
             let alloc = cluster.health.alloc(&row.id);
-            if !alloc.has_run
-                || alloc.placed.is_after(since)
-                || (row.is_client_terminal() && since.is_after(alloc.changed))
-            {
+            let had_ended = row.is_client_terminal() && since.is_after(alloc.changed);
+            if !alloc.has_run || alloc.placed.is_after(since) || had_ended {
                 continue;
             }
             let death = nodes::silence(cluster.known_node(&row.node_id)?, cluster.now.index)?;
@@ -143,6 +150,7 @@ pub fn unnoticed_death<'e>(
     Some((provider, Candidate { through: Some(job_name(&provider.job)), ..candidate }))
 }
 
+/// An update of a provider that came shortly before a symptom of another job.
 pub struct ProviderRollout {
     pub update: Candidate,
     /// When the update last reached an allocation before the symptom. Until then, the old version may have served.
@@ -157,7 +165,8 @@ pub fn recent_update<'e>(provider: &Provider, since: Mark, cluster: &'e ClusterV
     }
     let group = &*provider.offer.group;
     let history = job.history();
-    let version = history.changes(group, FieldClass::Execution, since.index).find(|one| since.is_after(one.at()))?;
+    let mut versions = history.changes(group, FieldClass::Execution, since.index);
+    let version = versions.find(|version| since.is_after(version.at()))?;
     let is_rollout = |alloc: &CheckedAlloc<'_>| {
         let is_recent = |at: Mark| since.is_after(at) && since.is_within(SOON_AFTER_PROVIDER_UPDATE, at);
         let replaces_older = cluster.alloc(&alloc.row.previous).is_some_and(|old| old.version() < version.number());

@@ -1,7 +1,8 @@
 //! Proposes the versions by which a group came to ask for something that the nodes do not offer.
 //!
 //! A version is named by the scheduler's reason only if it added the very thing that is in the way. So each version is
-//! compared with the one before it, on the nodes as they are now.
+//! compared with the one before it, on the nodes as they are now. A *blocker* is what keeps the group from the nodes
+//! that came closest.
 
 use std::mem::discriminant;
 
@@ -49,6 +50,8 @@ pub fn of_group<'e>(
         let Some(mut candidate) = focus.update(version, evidence) else { break };
         let is_seen = job.cluster.has_seen_all_since(version.at().index);
         let began_at_once = since.is_within(TIME_TO_PLACE, version.at());
+        // The version did not add the blocker, but it made the group look for a node, and so brought the blocker to
+        // light.
         if evidence == CauseEvidence::OtherSubject && began_at_once && is_seen && !group.lacks_room() {
             candidate.add(CauseEvidence::StartedAgain);
         }
@@ -97,6 +100,7 @@ fn fields_in_the_way(group: &RefusedGroup) -> SuspectFields {
     }
 }
 
+/// One version of a job, compared with the one before it, for a group that finds no node.
 struct RequirementChange<'c, 'e> {
     job: &'e CheckedJob<'e>,
     group: &'c RefusedGroup,
@@ -107,6 +111,7 @@ struct RequirementChange<'c, 'e> {
 }
 
 impl RequirementChange<'_, '_> {
+    /// Returns whether the version has added what is in the way, may have, or has nothing to do with it.
     fn evidence(&self, is_count_at_fault: bool) -> CauseEvidence {
         if self.group.blockers.iter().any(|blocker| self.has_added(blocker))
             || (is_count_at_fault && self.has_outgrown_nodes())
@@ -121,6 +126,7 @@ impl RequirementChange<'_, '_> {
         if is_other_limit || has_unknown_change { CauseEvidence::NotWorkedSince } else { CauseEvidence::OtherSubject }
     }
 
+    /// Returns the group in the previous version and in this one.
     fn groups(&self) -> [Option<GroupModel<'_>>; 2] {
         [self.previous, self.version.row()].map(|job| JobModel::of(job).group(&self.group.name))
     }
@@ -130,7 +136,7 @@ impl RequirementChange<'_, '_> {
         let [old, Some(new)] = self.groups() else { return false };
         match blocker {
             Blocker::Port(port) => {
-                let reserves = |group: GroupModel<'_>| group.static_ports().any(|own| own == *port);
+                let reserves = |group: GroupModel<'_>| group.static_ports().any(|reserved| reserved == *port);
                 !old.is_some_and(reserves) && reserves(new)
             }
             Blocker::Distinct => {
@@ -141,7 +147,7 @@ impl RequirementChange<'_, '_> {
                 let asks = |needs: &JobNeeds| {
                     needs
                         .group(&self.group.name)
-                        .is_some_and(|own| own.csi_volumes.iter().any(|need| need.is_met_by(name)))
+                        .is_some_and(|group| group.csi_volumes.iter().any(|need| need.is_met_by(name)))
                 };
                 self.version.needs_before_and_after().is_some_and(|[before, after]| !asks(&before) && asks(&after))
             }
@@ -159,7 +165,7 @@ impl RequirementChange<'_, '_> {
         (old.max(1)..new).contains(&self.job.counts(&self.group.name).placed())
     }
 
-    /// Returns what follows from the nodes that the version has excluded, if there are any.
+    /// Returns the evidence that follows from the nodes which the version has excluded, or `None` if there is none.
     fn exclusion(&self) -> Option<CauseEvidence> {
         let [before, after] = self.version.needs_before_and_after()?;
         let after = after.group(&self.group.name)?;
@@ -175,12 +181,13 @@ impl RequirementChange<'_, '_> {
                 CauseEvidence::CameBefore
             });
         };
+        // `excluded` are the nodes that the version refuses for a new reason, which still holds in the current version.
         let reached = nodes.iter().copied().filter(|node| before.reaches(node));
         let (excluded, others): (Vec<_>, Vec<_>) = reached.partition(|node| {
             let [old, new, current] = [before, after, self.needs].map(|needs| objections(needs, node));
             // A later version that names another wrong pool or datacenter still excludes the node in the same way.
             let is_same = |a: &Need, b: &Need| a == b || (a.is_location() && discriminant(a) == discriminant(b));
-            new.iter().any(|need| !old.contains(need) && current.iter().any(|own| is_same(need, own)))
+            new.iter().any(|need| !old.contains(need) && current.iter().any(|still_unmet| is_same(need, still_unmet)))
         });
         let has_lost_node = excluded.iter().any(|node| before.may_fit(node));
         // The old version may have had no node either. The new requirement then counts only if no node at all meets it.
@@ -208,6 +215,7 @@ impl RequirementChange<'_, '_> {
     }
 }
 
+/// Returns the needs of a group that a node does not meet.
 fn objections(needs: &GroupNeeds, node: &TrackedNode) -> Vec<Need> {
     needs.objections(node).map(|objection| needs.name_of(objection, None, 0)).collect()
 }
@@ -226,16 +234,19 @@ pub fn of_misplacement<'e>(job: &'e CheckedJob<'e>, alloc: &Alloc, since: Mark) 
         before.group(group).is_some_and(|before| before.exclusion(node.tracked).is_none())
     });
     let Some(version) = excluding else { return candidates };
+    let focus = ChangeFocus::on(group, SuspectFields::NodeChoice);
     if version.at().index > alloc.indexes.create {
         // The node may have changed after the version, which a snapshot does not show.
         let is_unseen = !job.cluster.has_seen_all_since(version.at().index);
-        candidates.extend(
-            ChangeFocus::on(group, SuspectFields::NodeChoice)
-                .update(version, CauseEvidence::SetState)
-                .map(|update| update.with_if(is_unseen, CauseEvidence::UnseenActs)),
-        );
-    } else if since.index == alloc.indexes.create && !since.or_earlier {
-        candidates.extend(ChangeFocus::on(group, SuspectFields::NodeChoice).update(version, CauseEvidence::CameBefore));
+        if let Some(update) = focus.update(version, CauseEvidence::SetState) {
+            candidates.push(update.with_if(is_unseen, CauseEvidence::UnseenActs));
+        }
+    } else if since.index == alloc.indexes.create
+        && !since.or_earlier
+        && let Some(update) = focus.update(version, CauseEvidence::CameBefore)
+    {
+        // The allocation was misplaced from its start, so the version only came before that.
+        candidates.push(update);
     }
     candidates
 }

@@ -1,4 +1,7 @@
-//! A task fails because a service that it names is down or has changed. The cause is what happened to that service.
+//! Proposes what happened to the services that a failing task names: an outage, the death of their node, or an update.
+//!
+//! A *provider* is a job that offers such a service. A restart or a signal that the provider does not explain is an
+//! *unrelated event*. If one came just before the failure, it clears the provider.
 
 use std::cmp::Reverse;
 
@@ -35,6 +38,7 @@ pub fn of_task(job: &CheckedJob<'_>, spec: &Row, symptom: &TaskSymptom<'_>, sear
     // Before a task runs, only its templates use a service.
     for need in services_needed(tasks).iter().filter(|need| need.is_in_template || symptom.kind != IssueKind::Start) {
         if job.cluster.health.graph.providers(need).is_empty() {
+            // No known job provides the service, but a job that was not read could.
             let is_in_consul = matches!(need.dependency, JobDependency::ConsulService { .. });
             job.cluster.state.depend_on_unread(|other| {
                 other.job_type().is_long_running() && (is_in_consul || other.key.namespace == job.row.key.namespace)
@@ -46,10 +50,15 @@ pub fn of_task(job: &CheckedJob<'_>, spec: &Row, symptom: &TaskSymptom<'_>, sear
             None => candidates.extend(service.updates()),
         }
     }
-    // One act or operation can reach the task through several services.
-    candidates.sort_by_cached_key(|one| {
-        let strength = [CauseEvidence::TemplateRestart, CauseEvidence::ServiceDown].map(|evidence| one.has(evidence));
-        (one.act.identity(), Reverse((one.is_suspect(), strength, one.act.index)), one.links.len())
+    // One act or operation can reach the task through several services. This keeps the strongest and shortest way.
+    candidates.sort_by_cached_key(|candidate| {
+        let strength =
+            [CauseEvidence::TemplateRestart, CauseEvidence::ServiceDown].map(|evidence| candidate.has(evidence));
+        (
+            candidate.act.identity(),
+            Reverse((candidate.is_suspect(), strength, candidate.act.index)),
+            candidate.links.len(),
+        )
     });
     candidates.dedup_by_key(|candidate| candidate.act.identity());
     candidates
@@ -61,6 +70,7 @@ pub fn is_awaited(outage: &Candidate, error: &ClientError) -> bool {
     error.subjects.iter().any(|query| asks_for(query, service))
 }
 
+/// Returns true if a template's query, such as `primary.db@dc2`, has the name of this service as one of its parts.
 fn asks_for(query: &str, service: &str) -> bool {
     query.split(['.', '@', '|', '?', '~']).any(|name| name.eq_ignore_ascii_case(service))
 }
@@ -75,6 +85,7 @@ struct ServiceUse<'s, 'e> {
 }
 
 impl ServiceUse<'_, '_> {
+    /// Proposes what took the service down, if it was down when the symptom began.
     fn outage(self, search: &RootSearch) -> Option<Candidate> {
         let ServiceUse { job, need, symptom, .. } = self;
         let outage @ ProviderOutage { provider, since } = job.cluster.outage_at(need, symptom.since)?;
@@ -89,36 +100,40 @@ impl ServiceUse<'_, '_> {
         if is_too_late || (cause.act.what.change == ActChange::Failed && !has_failed_later) {
             return None;
         }
-        let has_own_event = self.has_own_event(provider, since);
+        let has_unrelated_event = self.has_unrelated_event(provider, since);
         // Without a restart by a template, the log shows that the task names the service, but not that it needs it.
         let has_restarted = need.is_watched
-            && !has_own_event
+            && !has_unrelated_event
             && symptom.reloaded.is_some_and(|at| at.is_after(cause.act.at()) && at.is_within(REPORT_DELAY, since));
         let cause = self.through(provider, cause).with(CauseEvidence::ServiceDown);
         Some(
             cause
                 .with_if(has_restarted, CauseEvidence::TemplateRestart)
-                .with_if(has_own_event, CauseEvidence::OwnEventNearer),
+                .with_if(has_unrelated_event, CauseEvidence::OwnEventNearer),
         )
     }
 
+    /// Proposes the death of the providers' node, if Nomad noticed it only just after the symptom began.
     fn dead_node(self) -> Option<Candidate> {
         let ServiceUse { job, need, symptom, .. } = self;
         let cluster = job.cluster;
+        // The first `?` is for evidence that may lack rows, and the second for the lack of such a death.
         let (provider, death) =
             cluster.state.known(|| unnoticed_death(&cluster.providers(need), symptom.since, cluster))??;
         if provider.job == job.row.key || may_have_unread_provider(job, need) {
             return None;
         }
-        // Nomad keeps a service until it gives up the node, whereas Consul can notice the death at any time before that.
+        // Nomad keeps a service until it gives up the node, whereas Consul can notice the death at any time before
+        // that.
         let is_in_consul = matches!(need.dependency, JobDependency::ConsulService { .. });
-        let has_own_event = symptom
+        let has_unrelated_event = symptom
             .signalled
             .or(symptom.reloaded)
-            .is_some_and(|at| (!is_in_consul && death.act.at().is_after(at)) || self.has_own_event(provider, at));
-        Some(self.through(provider, death).with_if(has_own_event, CauseEvidence::OwnEventNearer))
+            .is_some_and(|at| (!is_in_consul && death.act.at().is_after(at)) || self.has_unrelated_event(provider, at));
+        Some(self.through(provider, death).with_if(has_unrelated_event, CauseEvidence::OwnEventNearer))
     }
 
+    /// Proposes the updates of the providers that came shortly before the symptom.
     fn updates(self) -> Vec<Candidate> {
         let ServiceUse { job, need, symptom, .. } = self;
         if matches!(symptom.kind, IssueKind::Start | IssueKind::OutOfMemory) {
@@ -132,7 +147,8 @@ impl ServiceUse<'_, '_> {
             {
                 let service = provider.offer.name.clone();
                 let update = update.linked(CauseLink::ProviderUpdated { service, reader: job_name(&job.row.key) });
-                candidates.push(update.with_if(self.has_own_event(provider, reached), CauseEvidence::OwnEventNearer));
+                candidates
+                    .push(update.with_if(self.has_unrelated_event(provider, reached), CauseEvidence::OwnEventNearer));
             }
         }
         candidates
@@ -154,11 +170,13 @@ impl ServiceUse<'_, '_> {
         })
     }
 
-    /// Returns true if the task failed after a restart or a signal that an earlier `change` of the provider does not explain.
-    fn has_own_event(self, provider: &Provider, change: Mark) -> bool {
+    /// Returns true if the task failed after a restart or a signal that an earlier `change` of the provider does not
+    /// explain.
+    fn has_unrelated_event(self, provider: &Provider, change: Mark) -> bool {
         let TaskSymptom { signalled, reloaded, .. } = *self.symptom;
         let Some(event) = signalled.or(reloaded).filter(|at| !change.is_after(*at)) else { return false };
         let templates = self.task.into_iter().flat_map(TaskModel::templates);
+        // Only the templates that restart the task can explain a restart, and only the others can explain a signal.
         let acting = templates.filter(|template| template.restarts_task() == signalled.is_none());
         let reads = acting.flat_map(TemplateModel::calls).filter(|call| call.reads().is_some());
         let (of_provider, others): (Vec<_>, Vec<_>) = reads.partition(|call| {
@@ -197,7 +215,8 @@ fn has_registered(cluster: &ClusterView<'_>, job: &Job, service: &str) -> bool {
         .any(|row| &*cluster.stored.value(row.origin).read::<ServiceDetails<'_>>().name == service)
 }
 
-/// Returns true unless the task's last good run has shown that it works while the service is down.
+/// Returns true if the task may need a service that has been `down` since that moment. It does not if its last good run
+/// went on for long without the service.
 fn could_miss(symptom: &TaskSymptom<'_>, down: Mark) -> bool {
     match symptom.good {
         Some(TaskRun { started, lasted: Some(lasted), .. }) => {

@@ -1,4 +1,8 @@
-//! Proposes the acts by which a volume cannot be used.
+//! Proposes the acts by which a volume cannot be used: its deletion, the outage of its CSI plugin, or the end of an
+//! allocation that still has a claim on it.
+//!
+//! A plugin has two *parts*, its controller and its node plugin, and a job provides each. The *holder* of a claim is
+//! the allocation that took it.
 
 use std::collections::BTreeMap;
 
@@ -31,15 +35,17 @@ fn of_part<'e>(cluster: &'e ClusterView<'e>, part: JobDependency, user: Option<&
 
 /// Proposes what happened to the jobs of a plugin that has been unhealthy since that moment.
 pub fn of_plugin<'e>(cluster: &'e ClusterView<'e>, plugin: &Plugin, since: Mark) -> Vec<Candidate> {
-    let part = missing_part(plugin);
-    if let Some(cause) = part.clone().and_then(|part| of_part(cluster, part, None))
+    let missing = missing_part(plugin);
+    if let Some(cause) = missing.clone().and_then(|part| of_part(cluster, part, None))
         && !cause.act.at().is_after(since)
     {
         return vec![cause.with(CauseEvidence::SetState)];
     }
+    // If no outage explains it, a recent update of the jobs of a missing or unhealthy part may.
     let parts = parts_of(&plugin.id).into_iter().zip([&plugin.controllers, &plugin.nodes]);
-    let unhealthy =
-        parts.filter(|(own, half)| Some(own) == part.as_ref() || half.infos.values().any(|info| !info.healthy));
+    let unhealthy = parts.filter(|(part, instances)| {
+        Some(part) == missing.as_ref() || instances.infos.values().any(|info| !info.healthy)
+    });
     let providers = unhealthy.flat_map(|(part, _)| cluster.providers(&part.into()));
     let mut updates: Vec<_> =
         providers.filter_map(|provider| Some(recent_update(provider, since, cluster)?.update)).collect();
@@ -52,7 +58,8 @@ pub fn of_mounts(job: &CheckedJob<'_>, group: &str, since: Mark) -> Vec<Candidat
     let cluster = job.cluster;
     let mut candidates = Vec::<Candidate>::new();
     let volumes = csi_volumes(job, group).into_iter().filter_map(|key| cluster.csi_volume(&key));
-    for (id, volume) in volumes.map(|volume| (&*volume.plugin_id, volume)).collect::<BTreeMap<_, _>>() {
+    let volume_of_each_plugin: BTreeMap<_, _> = volumes.map(|volume| (&*volume.plugin_id, volume)).collect();
+    for (id, volume) in volume_of_each_plugin {
         // Nomad deletes a plugin together with the last of its jobs.
         let plugin = cluster.plugin_of(volume);
         let Some(part) = plugin.map_or(Some(JobDependency::NodePlugin(id.to_owned())), missing_part) else { continue };
@@ -92,7 +99,7 @@ pub fn of_claim<'e>(
             candidate.add(CauseEvidence::HeldByController);
         }
         if let Some(cause) = of_part(cluster, JobDependency::Controller(plugin.id.to_string()), None) {
-            candidates.retain(|known| !known.act.is_same(&cause.act));
+            candidates.retain(|other| !other.act.is_same(&cause.act));
             let link =
                 CauseLink::PluginDown { plugin: plugin.id.to_string(), user: format!("volume {}", job_name(volume)) };
             candidates.push(cause.with(CauseEvidence::SetState).linked(link));
@@ -101,6 +108,7 @@ pub fn of_claim<'e>(
     candidates
 }
 
+/// Proposes what ended the holder of a claim: the stop or the purge of its job, or what took it off its node.
 fn end_of_holder<'e>(cluster: &'e ClusterView<'e>, holder: &Id, claim: &TrackedClaim) -> Vec<Candidate> {
     let (Some(job), Some(ended)) = (&claim.job, claim.ended) else { return Vec::new() };
     // The job may have been registered again since.
@@ -122,15 +130,11 @@ pub fn of_group<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds, blockers: &[Blo
     let mut candidates: Vec<_> =
         deletion.map(|act| Candidate::new(act, CauseEvidence::RemovedNeed)).into_iter().collect();
     for volume in csi_volumes(job, &needs.name) {
-        candidates.extend(
-            cluster
-                .tracker
-                .storage
-                .claims(&volume)
-                .flat_map(|(holder, claim)| of_claim(cluster, &volume, holder, claim)),
-        );
+        for (holder, claim) in cluster.tracker.storage.claims(&volume) {
+            candidates.extend(of_claim(cluster, &volume, holder, claim));
+        }
     }
-    // The scheduler can list a plugin among the constraints. The job's own constraints are compared below.
+    // The scheduler can list a plugin among the constraints, so a constraint in the way does not rule a plugin out.
     let may_be_plugin = |blocker: &Blocker| {
         matches!(blocker, Blocker::CsiVolume(_) | Blocker::Constraint(_) | Blocker::AbsentNode | Blocker::Other)
     };
@@ -140,17 +144,19 @@ pub fn of_group<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds, blockers: &[Blo
     for cause in of_mounts(job, &needs.name, cluster.now) {
         // The scheduler refuses every node for such a volume, which decides the matter only if one would fit otherwise.
         let would_fit = cluster.nodes().any(|node| node.takes_work() && needs.may_fit(node.tracked));
-        if would_fit && !candidates.iter().any(|known| known.act.is_same(&cause.act)) {
+        if would_fit && !candidates.iter().any(|other| other.act.is_same(&cause.act)) {
             candidates.push(cause.with_if(blockers.iter().all(may_be_plugin), CauseEvidence::RemovedNeed));
         }
     }
     candidates
 }
 
+/// Returns the deletion of a CSI volume that the group asks for, or of such a host volume that no node has any more.
 fn deleted_volume<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds) -> Option<KnownAct> {
     let namespace = &job.row.key.namespace;
-    let is_gone =
-        |name: &str| !job.cluster.nodes().any(|node| node.tracked.host_volumes.iter().any(|(own, _)| **own == *name));
+    let is_gone = |name: &str| {
+        !job.cluster.nodes().any(|node| node.tracked.host_volumes.iter().any(|(offered, _)| **offered == *name))
+    };
     needs.csi_volumes.iter().chain(needs.host_volumes.iter().filter(|need| is_gone(&need.source))).find_map(|need| {
         let is_csi = needs.csi_volumes.iter().any(|csi| csi.source == need.source);
         let volume = ChangedObject::Volume { namespace: namespace.to_string(), name: need.source.clone(), is_csi };
@@ -158,13 +164,17 @@ fn deleted_volume<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds) -> Option<Kno
     })
 }
 
-/// The deletion of a sticky volume that the group claims.
+/// Returns the deletion of a sticky volume that the group claims.
 fn deleted_sticky_volume(job: &CheckedJob<'_>, group: &str) -> Option<KnownAct> {
     let claims = job.cluster.state.rows(TableName::TaskGroupHostVolumeClaims);
+    // The log does not show which claim a deletion has removed, so only the claims written after the last one count.
     claims.filter(|(_, row)| row.indexes.modify > job.cluster.tracker.claim_deleted).find_map(|(key, row)| {
         let claim = row.volume_claim().filter(|claim| claim.job_id == job.row.key.id && *claim.task_group == *group)?;
+        if key.namespace != job.row.key.namespace {
+            return None;
+        }
         let volume = RowKey::new(key.namespace.clone(), claim.volume_id.clone());
         let object = ChangedObject::host_volume(&key.namespace, &claim.volume_name);
-        job.cluster.deletion(&ActTarget::Volume(volume), object).filter(|_| key.namespace == job.row.key.namespace)
+        job.cluster.deletion(&ActTarget::Volume(volume), object)
     })
 }

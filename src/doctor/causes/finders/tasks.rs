@@ -1,5 +1,8 @@
-//! What changed for a task between its last good run and its issue: its job, its node, or a variable or a service
-//! that it reads.
+//! Proposes what changed for a task between its last good run and its *issue*, which is a failure, a slow start or a
+//! wait for a template. That can be its job, its node, or a variable or a service that it reads.
+//!
+//! A *trigger* is the drain or the update for which the allocation was started. It brings a fault to light, but need
+//! not be to blame for it.
 
 use std::rc::Rc;
 
@@ -27,9 +30,11 @@ use crate::types::Index;
 /// An issue with one task, as far as it decides which acts bear on it.
 pub struct TaskSymptom<'s> {
     pub group: &'s str,
+    /// The name of the task. It is empty for a failed run whose task is unknown.
     pub task: &'s str,
     pub since: Mark,
     pub kind: IssueKind,
+    /// The client's error message, parsed.
     pub error: Option<Rc<ClientError>>,
     /// The task's last run that did not fail.
     pub good: Option<TaskRun>,
@@ -74,18 +79,21 @@ impl<'s> TaskSymptom<'s> {
         self.error.as_ref().is_some_and(|error| error.kind.system().is_some())
     }
 
-    /// Returns true if the task has not started and worked since a change of something that it reads. `doubtful_since`
-    /// is the oldest version that is not known to have worked.
+    /// Returns true if the symptom may follow from a change of something that the task reads, because the task has not
+    /// started and worked since. `doubtful_since` is the entry of the oldest version that is not known to have worked.
     fn may_follow(&self, change: Mark, doubtful_since: Option<Index>) -> bool {
+        if !self.since.is_after(change) {
+            return false;
+        }
         let is_after_version = doubtful_since.is_some_and(|version| change.index > version);
-        self.since.is_after(change)
-            && match self.good {
-                Some(TaskRun { started, lasted: Some(_), .. }) => change.is_after(started),
-                Some(good) => {
-                    is_after_version || (change.is_after(good.started) && self.since.is_within(RECENT_CHANGE, change))
-                }
-                None => is_after_version,
+        match self.good {
+            Some(TaskRun { started, lasted: Some(_), .. }) => change.is_after(started),
+            // The length of the good run is unknown, so it may have ended long ago, and only a recent change counts.
+            Some(good) => {
+                is_after_version || (change.is_after(good.started) && self.since.is_within(RECENT_CHANGE, change))
             }
+            None => is_after_version,
+        }
     }
 
     /// Returns true if a template restarted the task right after this change.
@@ -94,6 +102,8 @@ impl<'s> TaskSymptom<'s> {
     }
 }
 
+/// Proposes acts for a task that fails: the updates of its job, then the changes of its node and of what it reads, and
+/// last the trigger.
 pub fn of_failure<'e>(job: &CheckedJob<'e>, latest: FailingTask<'e>, search: &RootSearch) -> Vec<Candidate> {
     let failing = first_like(job, latest);
     let FailingTask { alloc, task, run } = failing;
@@ -109,9 +119,11 @@ pub fn of_failure<'e>(job: &CheckedJob<'e>, latest: FailingTask<'e>, search: &Ro
     candidates.extend(variables::denials(job, &symptom));
     if !symptom.is_external() {
         hosts::add_new_versions(job, alloc, &symptom, &mut candidates);
-        candidates.extend(hosts::broken_driver(job, failing, &symptom));
+        if let Some(report) = hosts::broken_driver(job, failing, &symptom) {
+            candidates.push(report);
+        }
         for candidate in of_inputs(job, failing, &symptom, doubtful_since, search) {
-            if !candidates.iter().any(|known| known.act.is_same(&candidate.act)) {
+            if !candidates.iter().any(|other| other.act.is_same(&candidate.act)) {
                 candidates.push(candidate);
             }
         }
@@ -119,6 +131,7 @@ pub fn of_failure<'e>(job: &CheckedJob<'e>, latest: FailingTask<'e>, search: &Ro
             variables::note_unseen_writes(job, &spec, &symptom, &mut candidates);
         }
     }
+    // A volume is mounted during the setup of a task.
     if matches!(&run.failure, TaskFailure::Start { step, .. } if step == "setup failure") {
         candidates.extend(storage::of_mounts(job, symptom.group, symptom.since));
     }
@@ -152,12 +165,15 @@ fn of_inputs<'e>(
         candidates.extend(writes.into_iter().map(|write| write.with_if(ran_at_first, CauseEvidence::RanAtFirst)));
         candidates.extend(services::of_task(job, &spec, symptom, search));
     }
-    candidates.extend(own_event(job, symptom, &candidates));
+    if let Some(event) = signal_or_restart(job, symptom, &candidates) {
+        candidates.push(event);
+    }
     candidates
 }
 
-/// Proposes the signal before the failure, or a restart that has cleared a provider and that no suspect explains.
-fn own_event(job: &CheckedJob<'_>, symptom: &TaskSymptom<'_>, inputs: &[Candidate]) -> Option<Candidate> {
+/// Proposes the signal before the failure. Without one, it proposes a restart by a template, if that has cleared a
+/// provider and none of the `inputs` is a suspect.
+fn signal_or_restart(job: &CheckedJob<'_>, symptom: &TaskSymptom<'_>, inputs: &[Candidate]) -> Option<Candidate> {
     let task = symptom.task.to_owned();
     let has_cleared = inputs.iter().any(|input| input.has(CauseEvidence::OwnEventNearer));
     let (at, change) = match symptom.signalled {
@@ -179,6 +195,7 @@ fn add_trigger<'e>(
     candidates: &mut Vec<Candidate>,
 ) {
     let cluster = job.cluster;
+    // Go back through the reschedules to the first allocation that failed.
     while let Some(previous) = cluster.alloc(&alloc.row.previous)
         && previous.row.client_status() == ClientStatus::Failed
         && previous.row.indexes.create < alloc.row.indexes.create
@@ -205,8 +222,8 @@ fn add_trigger<'e>(
         .error
         .as_ref()
         .is_some_and(|error| error.kind.is_outside_fault() || error.kind.reason == FailureReason::Waiting);
-    if let Some(known) = candidates.iter_mut().find(|known| known.act.is_same(&trigger.act)) {
-        known.add(CauseEvidence::StartedAgain);
+    if let Some(proposed) = candidates.iter_mut().find(|candidate| candidate.act.is_same(&trigger.act)) {
+        proposed.add(CauseEvidence::StartedAgain);
     } else if is_understood
         || !matches!(trigger.act.what.change, ActChange::Updated { .. } | ActChange::Reverted { .. })
     {
@@ -214,8 +231,8 @@ fn add_trigger<'e>(
     }
 }
 
-/// An update is innocent if the job failed in the same way before it. This returns the failure in the oldest version
-/// from which the task has not recovered.
+/// Returns the same failure in the oldest version from which the task has not recovered, or else `failing` itself.
+/// An update is innocent if the job failed in the same way before it.
 fn first_like<'e>(job: &CheckedJob<'e>, failing: FailingTask<'e>) -> FailingTask<'e> {
     let name = &*failing.task.name;
     let allocs = job.all_allocs(&failing.alloc.row.task_group);
@@ -240,7 +257,8 @@ pub fn of_runs(job: &CheckedJob<'_>, runs: &FailedRuns) -> Vec<Candidate> {
         symptom.kind = IssueKind::of(&failure.issue);
         symptom.error = failure.issue.message().map(|message| job.cluster.error(message));
     }
-    // The record of the runs has the error without the job's values, by which the error can name an update.
+    // The record of the runs has the error with the job's values hidden. The allocation has the whole error, in which
+    // such a value can point to an update.
     let failing = job.cluster.alloc(&runs.last.end.alloc).and_then(|alloc| alloc.failures().next());
     if let Some(failing) = failing {
         symptom.error = failing.error(job.cluster);
@@ -256,13 +274,15 @@ pub fn of_runs(job: &CheckedJob<'_>, runs: &FailedRuns) -> Vec<Candidate> {
         candidates.extend(services::of_task(job, spec, &symptom, &RootSearch::default()));
         variables::note_unseen_writes(job, spec, &symptom, &mut candidates);
     }
-    // The first run had a problem of its own while it was retried. Its candidates are kept, so that both have one cause.
-    if let Some((failing, run)) = failing.zip(job.cluster.state.job(&runs.last.child))
+    // The first run had a problem of its own while it was retried. Its candidates are kept, so that both have one
+    // cause.
+    if let Some(failing) = failing
+        && let Some(run) = job.cluster.state.job(&runs.last.child)
         && runs.last.launch == runs.first_launch
     {
-        let own = of_failure(&CheckedJob::new(job.cluster, run), failing, &RootSearch::default());
-        candidates.retain(|candidate| own.iter().all(|known| !known.act.is_same(&candidate.act)));
-        candidates.extend(own);
+        let of_run = of_failure(&CheckedJob::new(job.cluster, run), failing, &RootSearch::default());
+        candidates.retain(|candidate| of_run.iter().all(|other| !other.act.is_same(&candidate.act)));
+        candidates.extend(of_run);
     }
     candidates
 }
@@ -296,13 +316,16 @@ pub fn of_delay<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, since: Mark, 
         candidates.extend(storage::of_mounts(job, group, since));
     }
     // A drain or a lost node does not make a start slow, but it explains why the group needed one.
-    if kind == IssueKind::SlowStart {
-        candidates.extend(eviction_before(job, alloc).map(|act| Candidate::new(act, CauseEvidence::StartedAgain)));
+    if kind == IssueKind::SlowStart
+        && let Some(eviction) = eviction_before(job, alloc)
+    {
+        candidates.push(Candidate::new(eviction, CauseEvidence::StartedAgain));
     }
     candidates
 }
 
-/// Returns the eviction for which the allocation was placed. Nomad does not move a system job, so that has none.
+/// Returns the drain or the lost node for which the allocation was placed. Nomad does not move a system job, so that
+/// has none.
 fn eviction_before<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Option<KnownAct> {
     if job.is_on_every_node() {
         return None;

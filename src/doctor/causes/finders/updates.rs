@@ -1,7 +1,7 @@
 //! Proposes the updates of a job as causes of an issue with one of its tasks.
 //!
 //! The search goes back through the versions that changed something which bears on the symptom, and ends at the first
-//! in which the task may have worked.
+//! in which the task may have worked. A version's *track record* says whether the task has worked in it.
 
 use super::tasks::{IssueKind, TaskSymptom};
 use crate::cluster::health::Mark;
@@ -45,6 +45,7 @@ impl TaskSymptom<'_> {
         }
     }
 
+    /// Returns the part of the job whose changes are named first for this symptom.
     fn focus(&self) -> ChangeFocus<'_> {
         let fields = match (self.kind, &self.error) {
             (IssueKind::OutOfMemory, _) => SuspectFields::MemoryLimit,
@@ -72,6 +73,8 @@ impl TaskSymptom<'_> {
             .evidence_in(self.error.as_ref()?)
     }
 
+    /// Proposes a version with the evidence that follows from its track record and from the error. It returns `None` if
+    /// the version is too old to matter, or if nothing is known for or against it.
     fn propose(&self, version: JobVersion<'_>, record: TrackRecord) -> Option<Candidate> {
         let focus = self.focus();
         let of_error = self.evidence_about(version);
@@ -101,6 +104,7 @@ impl TaskSymptom<'_> {
     }
 }
 
+/// Proposes the versions of the job for the symptom of a task in this allocation, the newest first.
 pub fn of_task<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, symptom: &TaskSymptom<'_>) -> ProposedUpdates {
     if let Some(parent) = job.row.parent() {
         return of_run(job.cluster, &parent, symptom, job.row.indexes.create);
@@ -110,22 +114,20 @@ pub fn of_task<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, symptom: &Task
     let allocs = job.all_allocs(symptom.group);
     // A change of the services or of the update strategy reaches an allocation in place.
     let is_about_health = matches!(symptom.kind, IssueKind::Killed | IssueKind::Unhealthy);
-    let by = if is_about_health { symptom.since.index } else { alloc.row.indexes.create };
+    let last_entry = if is_about_health { symptom.since.index } else { alloc.row.indexes.create };
     let mut proposed = ProposedUpdates::default();
     for version in history.changes(symptom.group, class, job.cluster.now.index) {
         let at = version.at();
-        let has_reached_alloc = at.index <= by && version.number() <= alloc.version();
+        let has_reached_alloc = at.index <= last_entry && version.number() <= alloc.version();
         if at.is_after(symptom.since) || was_rescheduled_before(job, symptom, at) {
-            // An attempt at a repair can bring an error of its own.
-            if has_reached_alloc
+            // The version came after the symptom. But an attempt at a repair can bring an error of its own.
+            let is_named = has_reached_alloc
                 && symptom.error.is_some()
-                && symptom.evidence_about(version) == Some(CauseEvidence::NamedInError)
-            {
-                let is_unseen = !job.cluster.has_seen_all_since(at.index);
-                let named = symptom.focus().update(version, CauseEvidence::NamedInError);
-                proposed.candidates.extend(named.map(|named| named.with_if(is_unseen, CauseEvidence::EarlierTrouble)));
-            } else {
-                proposed.candidates.extend(symptom.focus().update(version, CauseEvidence::FailedBefore));
+                && symptom.evidence_about(version) == Some(CauseEvidence::NamedInError);
+            let evidence = if is_named { CauseEvidence::NamedInError } else { CauseEvidence::FailedBefore };
+            if let Some(update) = symptom.focus().update(version, evidence) {
+                let is_unseen = is_named && !job.cluster.has_seen_all_since(at.index);
+                proposed.candidates.push(update.with_if(is_unseen, CauseEvidence::EarlierTrouble));
             }
             continue;
         }
@@ -133,6 +135,7 @@ pub fn of_task<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, symptom: &Task
             continue;
         }
         let record = track_record(job, alloc, &allocs, symptom, version);
+        // A newer version has never worked, so an older one that may have is not proposed.
         if record != TrackRecord::NeverWorked && proposed.doubtful_since.is_some() {
             break;
         }
@@ -148,8 +151,11 @@ pub fn of_task<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, symptom: &Task
     proposed
 }
 
+/// Returns true if the job was already failing at the update, although the evidence lacks the allocations of that time.
+///
 /// Garbage collection removes failed allocations, but their replacements keep the times of the reschedules. An
-/// allocation that replaces a working one begins without any, so such a time shows that the job was failing at the update.
+/// allocation that replaces a working one begins without any, so such a time shows that the job was failing at the
+/// update.
 fn was_rescheduled_before(job: &CheckedJob<'_>, symptom: &TaskSymptom<'_>, update: Mark) -> bool {
     if job.cluster.has_seen_all_since(update.index) {
         return false;
@@ -166,6 +172,7 @@ fn was_rescheduled_before(job: &CheckedJob<'_>, symptom: &TaskSymptom<'_>, updat
     })
 }
 
+/// Returns whether the task has worked in this version. `alloc` has the symptom, and `allocs` are all of its group.
 fn track_record<'e>(
     job: &CheckedJob<'e>,
     alloc: CheckedAlloc<'e>,
@@ -220,7 +227,8 @@ pub fn of_run<'e>(
     let history = VersionHistory::of(cluster, parent);
     let class = history.current_at(launch).map_or(FieldClass::Execution, |version| symptom.class(Some(version.row())));
     let mut proposed = ProposedUpdates::default();
-    for version in history.changes(symptom.group, class, launch).take_while(|one| has_no_success(cluster, parent, *one))
+    for version in
+        history.changes(symptom.group, class, launch).take_while(|version| has_no_success(cluster, parent, *version))
     {
         proposed.candidates.extend(symptom.propose(version, TrackRecord::NeverWorked));
         proposed.doubtful_since = Some(version.at().index);

@@ -18,12 +18,13 @@ use crate::entry::body::details::VariableDetails;
 use crate::fsm::table::{RowKey, TableName};
 use crate::rows::Row;
 
-/// Returns the suspect writes and deletions of these variables, the newest last.
+/// Returns the writes and deletions of these variables whose moments `is_suspect` accepts, the newest last.
 fn writes(cluster: &ClusterView<'_>, variables: &[RowKey], is_suspect: impl Fn(Mark) -> bool) -> Vec<KnownAct> {
     let mut writes = Vec::new();
     for key in variables {
         let row = cluster.state.row(TableName::Variables, key);
         let logged = cluster.health.acts.on(&ActTarget::Variable(key.clone()));
+        // The row shows its last write, even if the log lacks that entry.
         let stored = row.filter(|row| logged.iter().all(|act| act.at.index != row.indexes.modify)).map(|row| {
             let time = cluster.stored.value(row.origin).read::<VariableDetails<'_>>().modify_time;
             RecentAct::anonymous(Mark::at(row.indexes.modify, time))
@@ -46,7 +47,8 @@ fn writes(cluster: &ClusterView<'_>, variables: &[RowKey], is_suspect: impl Fn(M
     writes
 }
 
-/// A snapshot has only the last write of each variable, and none of a deleted one.
+/// Proposes a write. One from a snapshot cannot be proven, because a snapshot has only the last write of each variable,
+/// and none of a deleted one.
 fn propose(cluster: &ClusterView<'_>, write: KnownAct, has_restarted: bool) -> Candidate {
     let is_from_snapshot = write.index <= cluster.tracker.heard_after;
     Candidate::new(write, CauseEvidence::ReadByTask)
@@ -54,6 +56,8 @@ fn propose(cluster: &ClusterView<'_>, write: KnownAct, has_restarted: bool) -> C
         .with_if(is_from_snapshot, CauseEvidence::UnseenActs)
 }
 
+/// Proposes the writes of the variables that the task reads. A variable is *watched* if its change restarts or signals
+/// the task. The write of any other variable matters only to a task that has started since.
 pub fn of_task(
     job: &CheckedJob<'_>,
     spec: &Row,
@@ -73,8 +77,8 @@ pub fn of_task(
     candidates
 }
 
-/// A snapshot has only the last write of a variable. If that came after the failure, it can hide one that came before,
-/// so an update from that time is not the only suspect.
+/// Notes on each update among the candidates that a variable may be at fault instead. A snapshot has only the last
+/// write of a variable. If that came after the failure, it can hide one that came before.
 pub fn note_unseen_writes(job: &CheckedJob<'_>, spec: &Row, symptom: &TaskSymptom<'_>, candidates: &mut [Candidate]) {
     let cluster = job.cluster;
     if symptom.since.index > cluster.tracker.heard_after {
@@ -92,7 +96,10 @@ pub fn note_unseen_writes(job: &CheckedJob<'_>, spec: &Row, symptom: &TaskSympto
     let later = writes(cluster, &read, |write| !symptom.since.is_after(write));
     let rewritten = later.iter().rfind(|write| write.what.change == ActChange::Changed);
     let Some(ChangedObject::Variable(key)) = rewritten.map(|write| &write.what.object) else { return };
-    for update in candidates.iter_mut().filter(|one| one.version.is_some() && !one.has(CauseEvidence::NamedInError)) {
+    for update in candidates
+        .iter_mut()
+        .filter(|candidate| candidate.version.is_some() && !candidate.has(CauseEvidence::NamedInError))
+    {
         update.add(CauseEvidence::UnseenActs);
         update.links.push(CauseLink::UnseenWrites { variable: key.id.to_string() });
     }
@@ -101,13 +108,14 @@ pub fn note_unseen_writes(job: &CheckedJob<'_>, spec: &Row, symptom: &TaskSympto
 /// Returns true if the task began to fail in an allocation in which it had started before this moment.
 fn has_started_before(job: &CheckedJob<'_>, symptom: &TaskSymptom<'_>, moment: Mark) -> bool {
     let mut failures = job.all_allocs(symptom.group).into_iter().flat_map(CheckedAlloc::failures);
-    let own = failures.find(|one| *one.task.name == *symptom.task && one.run.first == symptom.since);
-    let Some(attempt) = own.and_then(|own| own.run.first_attempt) else { return false };
+    let failing = failures.find(|failing| *failing.task.name == *symptom.task && failing.run.first == symptom.since);
+    let Some(attempt) = failing.and_then(|failing| failing.run.first_attempt) else { return false };
     let earlier = symptom.good.filter(|good| good.placed == attempt.placed);
     moment.is_after(earlier.unwrap_or(attempt).started)
 }
 
-/// Proposes the writes just before the first of these restarts that has any. A series by one sender counts once.
+/// Proposes the writes just before a restart by a template. `restarts` are the first and the last of a series, and the
+/// last is tried only if no write came before the first. Consecutive writes of one variable by one sender count once.
 pub fn of_restarts(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>, task: &str, restarts: [Mark; 2]) -> Vec<Candidate> {
     let Some(spec) = job.spec_of(alloc) else { return Vec::new() };
     let model = JobModel::of(&spec).task(&alloc.row.task_group, task);
@@ -124,13 +132,15 @@ pub fn of_restarts(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>, task: &str, re
     Vec::new()
 }
 
-/// Proposes the deletion of a variable that the error names, and the change of a policy that allowed the task to read it.
+/// Proposes the deletion of a variable that the error names, and the change of a policy that allowed the task to read
+/// it.
 pub fn denials(job: &CheckedJob<'_>, symptom: &TaskSymptom<'_>) -> Vec<Candidate> {
     let cluster = job.cluster;
     let is_refusal = |error: &&ClientError| matches!(error.kind.reason, FailureReason::Waiting | FailureReason::Denied);
     let Some(error) = symptom.error.as_deref().filter(is_refusal) else { return Vec::new() };
     let mut candidates = Vec::new();
     for key in error.variables.iter().map(|path| variable_key(path, &job.row.key)) {
+        // A template that waits for a variable which exists may not read it.
         let is_denied =
             error.kind.reason == FailureReason::Denied || cluster.state.row(TableName::Variables, &key).is_some();
         let mut withdrawn = cluster.tracker.policies.withdrawn_from(&job.row.key);

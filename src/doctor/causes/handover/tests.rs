@@ -1,3 +1,5 @@
+//! Tests whether a stored cause or that of a later replay is kept.
+
 use super::*;
 use crate::doctor::causes::decision::tests::candidate;
 use crate::doctor::causes::evidence::CauseEvidence::{NamedInError, NotWorkedSince};

@@ -1,4 +1,7 @@
-//! The capacity that other jobs have taken: by growing, in a burst of dispatches, or with runs that do not end.
+//! Finds the capacity that other jobs have taken: by growing, in a burst of dispatches, or with runs that do not end.
+//!
+//! A *holder* is another job with allocations on the nodes that the unplaced group could use. A *run* is a child of a
+//! periodic or parameterized job, and its allocations count for that parent.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -19,7 +22,7 @@ use crate::doctor::cluster::versions::{JobVersion, VersionHistory};
 use crate::fsm::row::Job;
 use crate::types::{ChildId, Index};
 
-/// Reading a job's versions takes time, so only so many jobs that hold the most are looked at.
+/// Reading a job's versions takes time, so this many holders at most are searched for growth, the largest first.
 const GROWN_JOBS: usize = 4;
 /// A run is overdue if it has lasted this many times as long as the longest that succeeded.
 const OVERDUE_FACTOR: i32 = 4;
@@ -41,6 +44,7 @@ fn count_runs(allocs: &[CheckedAlloc<'_>]) -> usize {
 }
 
 impl<'e> CapacitySearch<'_, 'e> {
+    /// Returns the other jobs whose live allocations were on the usable nodes when the shortage began.
     pub(super) fn holders(&self) -> Vec<CapacityHolder<'e>> {
         let cluster = self.job.cluster;
         let mut holders = BTreeMap::new();
@@ -60,7 +64,7 @@ impl<'e> CapacitySearch<'_, 'e> {
         holders
     }
 
-    /// How much these allocations of a job, or of its runs, hold.
+    /// Returns how much of the resource these allocations of a job, or of its runs, hold.
     fn held(&self, job: &Job, allocs: &[CheckedAlloc<'_>]) -> i64 {
         let stored = self.job.cluster.stored;
         sum(allocs.iter().filter_map(|alloc| Some(stored.demand(job.origin, &alloc.row.task_group)?.of(self.resource))))
@@ -70,7 +74,8 @@ impl<'e> CapacitySearch<'_, 'e> {
         Candidate::new(act, CauseEvidence::ReducedRoom).linked(CauseLink::CapacityUsed { resource: self.resource })
     }
 
-    /// The bursts of dispatches, and the runs that should have ended long ago.
+    /// Returns a change for each burst of dispatches, and one for the runs of each parent that should have ended long
+    /// ago.
     pub(super) fn piled_up_runs(&self, holders: &[CapacityHolder<'e>]) -> Vec<CapacityChange> {
         let cluster = self.job.cluster;
         let mut changes = Vec::new();
@@ -86,17 +91,18 @@ impl<'e> CapacitySearch<'_, 'e> {
                     Some(first) => self.burst(holder, first),
                     None => self.overdue_runs(holder, &mut allocs),
                 };
-                changes.extend(act.map(|act| CapacityChange {
+                let Some(act) = act else { continue };
+                changes.push(CapacityChange {
                     candidate: Some(self.took_capacity(act)),
                     amount: self.held(holder.job, &allocs),
                     evidence: ShortageEvidence::Earlier,
-                }));
+                });
             }
         }
         changes
     }
 
-    /// The first dispatch of a burst.
+    /// Returns the first dispatch of the burst that began at the entry `first`.
     fn burst(&self, holder: &CapacityHolder<'_>, first: Index) -> Option<KnownAct> {
         let burst = self.job.cluster.tracker.operations.of(first)?;
         let by = burst.sender.as_ref().map(|sender| sender.name.clone());
@@ -119,7 +125,8 @@ impl<'e> CapacitySearch<'_, 'e> {
         Some(self.job.cluster.event(first.tracked.placed, holder.object(), change))
     }
 
-    /// Without any change, the runs of one parent can still hold most of the capacity. Nobody is to blame for that.
+    /// Proposes the runs of a parent that hold at least half of the capacity, although nothing has changed. Nobody is
+    /// to blame for that.
     pub(super) fn ordinary_runs(&self, holders: &[CapacityHolder<'e>], capacity: i64) -> Option<Candidate> {
         let mut parents = holders.iter().filter(|holder| holder.job.is_parent());
         let holder =
@@ -134,7 +141,7 @@ impl<'e> CapacitySearch<'_, 'e> {
         )
     }
 
-    /// The recent versions by which other jobs asked for more.
+    /// Returns a change for each holder that has recently asked for more. Those that preempted the group come first.
     pub(super) fn growth(&self, holders: &[CapacityHolder<'e>]) -> Vec<CapacityChange> {
         let is_recent = |holder: &&CapacityHolder<'_>| {
             !holder.job.is_parent() && holder.allocs.last().is_some_and(|alloc| self.is_recent(alloc.tracked.placed))
@@ -147,11 +154,15 @@ impl<'e> CapacitySearch<'_, 'e> {
         recent.into_iter().take(GROWN_JOBS).filter_map(|holder| self.growth_of(holder)).collect()
     }
 
+    /// Returns the holder's last version that asked for more, and the amount that it has taken, if it is recent.
     fn growth_of(&self, holder: &CapacityHolder<'e>) -> Option<CapacityChange> {
         let group = &*holder.allocs.last()?.row.task_group;
         let history = VersionHistory::of(self.job.cluster, &holder.job.key);
         let version = history.until(self.since.index).find(|version| self.added_demand(*version, group) > 0)?;
-        let at = Some(version.at()).filter(|at| self.is_recent(*at))?;
+        let at = version.at();
+        if !self.is_recent(at) {
+            return None;
+        }
         let added: Vec<_> = holder.allocs.iter().copied().filter(|alloc| alloc.row.indexes.create > at.index).collect();
         // An update also replaces the allocations that the job had before, and only a part of those is growth.
         let grown = self.held(holder.job, &holder.allocs).saturating_mul(self.added_demand(version, group));
@@ -161,8 +172,8 @@ impl<'e> CapacitySearch<'_, 'e> {
         Some(CapacityChange { candidate: Some(self.took_capacity(act)), amount, evidence })
     }
 
-    /// `added` are the allocations that the holder has got since the version. Returns `None` if the group was placed after
-    /// the version, which therefore left enough.
+    /// Returns what ties a holder's version to the shortage. `added` are the allocations that the holder has got since
+    /// that version. The result is `None` if the group was placed after the version, which therefore left enough.
     fn evidence_against(
         &self,
         holder: &CapacityHolder<'_>,
@@ -179,10 +190,12 @@ impl<'e> CapacitySearch<'_, 'e> {
                     && previous.client_status() != ClientStatus::Lost
             })
         };
-        let is_winner = |alloc: &CheckedAlloc<'_>| self.displaced.iter().any(|winner| winner.row.id == alloc.row.id);
-        if added.iter().filter(is_asked_for).any(is_winner) {
+        let has_preempted =
+            |alloc: &CheckedAlloc<'_>| self.displaced.iter().any(|preemptor| preemptor.row.id == alloc.row.id);
+        if added.iter().filter(is_asked_for).any(has_preempted) {
             return Some(ShortageEvidence::Displacement);
         }
+        // If the holder itself ran out of room right after its version, it has filled the nodes.
         let unplaced = cluster.health.job(&holder.job.key).unplaced.as_ref();
         let unplaced = unplaced.filter(|unplaced| !unplaced.is_superseded).map(|unplaced| unplaced.since);
         let has_filled_nodes =
@@ -194,6 +207,7 @@ impl<'e> CapacitySearch<'_, 'e> {
         let last_fitted = last_success.unwrap_or(self.job.tracked.allocs.last_placed);
         let evidence =
             if version.number() == 0 { ShortageEvidence::OtherJobFitted } else { ShortageEvidence::GrowthFitted };
-        (last_fitted.0 > 0 && at.index > last_fitted).then_some(evidence)
+        // The index 0 says that the group is not known to have been placed.
+        (last_fitted > Index(0) && at.index > last_fitted).then_some(evidence)
     }
 }

@@ -1,4 +1,4 @@
-//! The capacity that a group has lost with nodes, or because nodes came back smaller.
+//! Finds the capacity that an unplaced group has lost because nodes left, or came back with less of the resource.
 
 use std::collections::BTreeMap;
 
@@ -18,6 +18,7 @@ use crate::types::Index;
 struct LostNodes {
     act: KnownAct,
     count: usize,
+    /// How much of the resource the nodes took with them.
     amount: i64,
     evidence: ShortageEvidence,
 }
@@ -39,8 +40,11 @@ fn by_reason(mut nodes: Vec<LostNodes>) -> impl Iterator<Item = LostNodes> {
     for node in nodes {
         let mut identity = node.act.identity();
         if is_node_failure(&node.act) {
-            let joint = last_failure.filter(|(at, _)| node.act.at().is_within(JOINT_LOSS, *at));
-            identity = joint.map_or(identity, |(_, first)| first);
+            if let Some((at, joint_identity)) = last_failure
+                && node.act.at().is_within(JOINT_LOSS, at)
+            {
+                identity = joint_identity;
+            }
             last_failure = Some((node.act.at(), identity.clone()));
         }
         match joined.get_mut(&identity) {
@@ -56,7 +60,8 @@ fn by_reason(mut nodes: Vec<LostNodes>) -> impl Iterator<Item = LostNodes> {
 }
 
 impl CapacitySearch<'_, '_> {
-    /// The nodes that have left, less those that have joined since the job was registered.
+    /// Returns a change for each reason for which capacity has gone. The nodes that have joined since make up for the
+    /// losses, beginning with the one that has the weakest tie to the shortage.
     pub(super) fn losses(&self) -> Vec<CapacityChange> {
         let lost = self
             .nodes
@@ -74,18 +79,23 @@ impl CapacitySearch<'_, '_> {
         changes
     }
 
+    /// Returns true if the node has joined recently, and after the job was registered.
     pub(super) fn is_new(&self, node: KnownNode<'_>) -> bool {
         let joined = node.tracked.last(&[NodeTransitionKind::Joined]);
-        joined.is_some_and(|turn| turn.at.index > self.job.row.indexes.create && self.is_recent(turn.at))
+        joined.is_some_and(|transition| {
+            transition.at.index > self.job.row.indexes.create && self.is_recent(transition.at)
+        })
     }
 
+    /// Returns the act by which a node stopped taking work or no longer fits the group, if that bears on the shortage.
     fn loss_of(&self, node: KnownNode<'_>) -> Option<LostNodes> {
-        let act = if node.takes_work() { nodes::unfitness(node, self.job, self.needs) } else { nodes::absence(node) }?;
+        let act = if node.takes_work() { nodes::unfitness(node, self.job, self.needs)? } else { nodes::absence(node)? };
         // An allocation that preempted one of the group's can itself have come from this node.
         let has_displaced = self.displaced.iter().any(|alloc| {
-            let previous =
-                self.job.cluster.state.alloc(&alloc.row.previous).filter(|_| alloc.row.job_key != self.job.row.key);
-            alloc.row.node_id == *node.id || previous.is_some_and(|previous| previous.node_id == *node.id)
+            let previous = self.job.cluster.state.alloc(&alloc.row.previous);
+            let is_preemptor = alloc.row.job_key != self.job.row.key;
+            alloc.row.node_id == *node.id
+                || (is_preemptor && previous.is_some_and(|previous| previous.node_id == *node.id))
         });
         let is_relevant = self.is_recent(act.at()) || (has_displaced && act.index <= self.since.index);
         let evidence = if has_displaced { ShortageEvidence::Displacement } else { ShortageEvidence::Earlier };
@@ -116,7 +126,7 @@ impl CapacitySearch<'_, '_> {
     /// Returns true if the group was last placed before this entry, and has not asked for more since.
     fn fitted_until(&self, entry: Index) -> bool {
         (Index(1)..entry).contains(&self.job.tracked.allocs.last_placed)
-            && self.own_growth(|version| self.added_demand(version, &self.needs.name) > 0).is_none()
+            && self.growth_of_group(|version| self.added_demand(version, &self.needs.name) > 0).is_none()
     }
 
     /// Returns what the node offered before it came back smaller.
