@@ -23,16 +23,20 @@ use crate::types::{Index, JobKey};
 pub struct KnownAct {
     pub index: Index,
     pub time: Option<Timestamp>,
+    /// The name of the sender, if a user or a workload sent the request.
     pub by: Option<String>,
+    /// The accessor ID of the sender's token.
     pub accessor: Option<String>,
-    /// The words for the sender if another token has the same name.
+    /// The words to print in place of `by`, as when another token has the same name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub label: Option<String>,
     pub what: Arc<CauseAct>,
+    /// The series of similar acts by one sender that this act is part of.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub operation: Option<Arc<Operation>>,
 }
 
+/// What an act did, and to which object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct CauseAct {
     pub object: ChangedObject,
@@ -65,6 +69,7 @@ pub(crate) enum ChangedObject {
         id: String,
     },
     SchedulerConfig,
+    /// The whole state, which a restore replaces.
     Cluster,
 }
 
@@ -91,6 +96,7 @@ pub(crate) enum ActChange {
     Stopped,
     /// The job failed for an unknown reason.
     Failed,
+    /// The task was sent a signal.
     Signalled {
         task: String,
     },
@@ -102,22 +108,27 @@ pub(crate) enum ActChange {
     Dispatched,
     /// The scheduler placed an allocation of the job, although nobody had just asked for one.
     Placed,
-    /// So many runs of the job have allocations.
+    /// This many runs of the job have allocations.
     RunsPlaced {
         count: usize,
     },
-    /// So many runs of the job have lasted far longer than the longest of those that succeeded.
+    /// This many runs of the job have lasted far longer than the longest of those that succeeded.
     RunsOverdue {
         count: usize,
+        /// The name of the first of these runs, without that of its parent.
         first: String,
+        /// The length of the longest run that succeeded.
         usual_nanos: i64,
     },
+    /// Somebody paused the deployment.
     Paused,
+    /// Somebody failed the deployment by hand.
     MarkedFailed,
     /// `restore` is the entry that brought the node back, if the node has not reconnected since.
     MissedHeartbeat {
         restore: Option<Index>,
     },
+    /// The node was marked as down, and the evidence shows no missed heartbeat before that.
     MarkedDown,
     DrainStarted {
         message: Option<String>,
@@ -125,6 +136,7 @@ pub(crate) enum ActChange {
     MadeIneligible {
         were_plans_rejected: bool,
     },
+    /// The node registered again, with other properties.
     Reregistered {
         changes: Vec<NodeChange>,
     },
@@ -145,6 +157,7 @@ pub(crate) enum ActChange {
     HeldByEvaluation(StatusHold),
     /// A job that had been stopped was started again.
     Started,
+    /// Somebody made Nomad go on with the job, or try it again, without changing it.
     Intervened {
         how: Intervention,
     },
@@ -185,7 +198,8 @@ impl KnownAct {
         }
     }
 
-    /// Puts those changes of a node first that bear on the symptom, and the rest in order of significance.
+    /// Sorts the changes of a node that has registered again. Those that `bears` accepts come first, because they bear
+    /// on the symptom, and the rest follow in the order of their significance.
     pub fn leading_with(mut self, bears: impl Fn(&NodeChange) -> bool) -> Self {
         if let ActChange::Reregistered { changes } = &mut Arc::make_mut(&mut self.what).change {
             changes.sort_by_cached_key(|change| (!bears(change), change.significance()));
@@ -193,6 +207,7 @@ impl KnownAct {
         self
     }
 
+    /// Returns true if both acts are the same entry's change of the same object.
     pub fn is_same(&self, other: &KnownAct) -> bool {
         self.index == other.index && self.what.object == other.what.object
     }
@@ -220,20 +235,26 @@ impl ClusterView<'_> {
         self.act(at, None, object, change)
     }
 
-    /// The act that deleted `target`, if the log has it.
+    /// Returns the act that deleted `target`, if the log has it.
     pub fn deletion(&self, target: &ActTarget, object: ChangedObject) -> Option<KnownAct> {
         self.health.acts.deletion(target).map(|act| self.act(act.at, act.by.as_ref(), object, ActChange::Deleted))
     }
 
-    /// The act that purged or stopped a job, if it is not running for one of these reasons.
+    /// Returns the act that purged or stopped a job, or `None` if the job exists and is not stopped.
     pub fn job_removal(&self, key: &JobKey) -> Option<KnownAct> {
         let target = ActTarget::Job(key.clone());
         let object = ChangedObject::Job(key.clone());
         let Some(job) = self.state.job(key) else { return self.deletion(&target, object) };
-        let stored = Mark::at(job.job_modify_index, self.health.job(key).submitted.nanos().unwrap_or(0));
-        let act = self.health.acts.at(&target, job.job_modify_index);
-        let (at, by) = act.map_or((stored, None), |act| (act.at, act.by.as_ref()));
-        job.stop.then(|| self.act(at, by, object, ActChange::Stopped))
+        if !job.stop {
+            return None;
+        }
+        Some(match self.health.acts.at(&target, job.job_modify_index) {
+            Some(act) => self.act(act.at, act.by.as_ref(), object, ActChange::Stopped),
+            None => {
+                let at = Mark::at(job.job_modify_index, self.health.job(key).submitted.nanos().unwrap_or(0));
+                self.event(at, object, ActChange::Stopped)
+            }
+        })
     }
 
     /// Returns the act that stopped a job at this entry, even if the job was purged or collected afterwards.
@@ -243,7 +264,7 @@ impl ClusterView<'_> {
             .then(|| self.act(act.at, act.by.as_ref(), ChangedObject::Job(key.clone()), ActChange::Stopped))
     }
 
-    /// `setting` is the name of the switch in the scheduler's configuration.
+    /// Returns the act that turned on a switch in the scheduler's configuration. `setting` is the name of the switch.
     pub fn switch(&self, switch: &RecentAct, setting: &str) -> KnownAct {
         let change = ActChange::SwitchedOn { setting: setting.to_owned(), is_exact: !switch.at.or_earlier };
         self.act(switch.at, switch.by.as_ref(), ChangedObject::SchedulerConfig, change)

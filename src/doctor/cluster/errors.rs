@@ -96,6 +96,7 @@ impl ErrorKind {
     }
 }
 
+/// A parsed error message.
 pub struct ClientError {
     pub kind: ErrorKind,
     /// The words of Nomad, the driver or the outside system, with `…` in place of each name.
@@ -111,8 +112,11 @@ pub struct ClientError {
 
 /// A message whose names have been taken out.
 struct SplitMessage<'m> {
+    /// The message with `…` in place of each name.
     words: String,
+    /// `words` in lower case.
     lowercase: String,
+    /// The names, in the order of their places in `words`.
     names: Vec<&'m str>,
 }
 
@@ -121,8 +125,8 @@ impl<'m> SplitMessage<'m> {
         let mut words = String::new();
         let mut names = Vec::new();
         let mut end = 0;
-        for found in NAMES.iter().flat_map(|pattern| pattern.captures_iter(message)) {
-            let Some(name) = found.iter().skip(1).flatten().next() else { continue };
+        for captures in NAMES.iter().flat_map(|pattern| pattern.captures_iter(message)) {
+            let Some(name) = captures.iter().skip(1).flatten().next() else { continue };
             words += message.get(end..name.start()).unwrap_or_default();
             words.push(NAME);
             names.push(name.as_str().trim_matches(['"', '`', '\'']));
@@ -136,6 +140,7 @@ impl<'m> SplitMessage<'m> {
     /// Returns the name in each place where the message has this phrase.
     fn names_in(&self, phrase: &str) -> Vec<&'m str> {
         let mut names = Vec::new();
+        // This counts the names before the current place.
         let mut position = 0;
         let mut parts = self.lowercase.split(phrase).peekable();
         while let Some(before) = parts.next() {
@@ -148,6 +153,7 @@ impl<'m> SplitMessage<'m> {
         names
     }
 
+    /// Returns the first of these phrases that the message has.
     fn first_of(&self, phrases: &[&'static str]) -> Option<&'static str> {
         phrases.iter().copied().find(|phrase| self.lowercase.contains(phrase))
     }
@@ -158,6 +164,7 @@ impl ClientError {
         let message = SplitMessage::of(message);
         let mut kind = ErrorKind { step: FailedStep::Other, reason: FailureReason::Unknown };
         let mut names = Vec::new();
+        // The rules are applied from the last to the first, so that the first which fits sets the step.
         for rule in STEPS.iter().rev() {
             if message.first_of(rule.phrases).is_some() {
                 kind.step = rule.step;
@@ -238,6 +245,7 @@ fn repository(image: &str) -> &str {
 pub type ParsedErrors = Cache<String, Rc<ClientError>, 1024>;
 
 impl ClusterView<'_> {
+    /// Parses an error message, or takes the result from the cache.
     pub fn error(&self, message: &str) -> Rc<ClientError> {
         self.tracker.errors.get(message.to_owned(), || Rc::new(ClientError::parse(message)))
     }

@@ -1,4 +1,8 @@
-//! The tasks of a job that fail.
+//! Finds the tasks of a job that fail.
+//!
+//! A replacement inherits the record of its predecessor's failures. A task has *failed here* only if it has failed in
+//! its own allocation too. After a failure, a task is on *probation* until it has run long enough to count as
+//! recovered.
 
 use std::rc::Rc;
 
@@ -21,6 +25,7 @@ use crate::fsm::id::Id;
 pub(crate) struct FailingTask<'e> {
     pub alloc: CheckedAlloc<'e>,
     pub task: &'e TrackedTask,
+    /// The failures that the task has had in a row.
     pub run: &'e FailureStreak,
 }
 
@@ -47,6 +52,7 @@ impl FailingTask<'_> {
 }
 
 impl<'e> CheckedAlloc<'e> {
+    /// Returns the tasks whose last attempts failed, in this allocation or in those that it replaces.
     pub fn failures(self) -> impl Iterator<Item = FailingTask<'e>> {
         self.tracked
             .tasks
@@ -56,7 +62,7 @@ impl<'e> CheckedAlloc<'e> {
 }
 
 impl<'e> CheckedJob<'e> {
-    /// Whether the allocation failed, and nothing has taken its place.
+    /// Returns true if the allocation failed, and nothing has taken its place.
     pub fn is_left_failed(&self, alloc: CheckedAlloc<'e>) -> bool {
         // The scheduler stops a failed allocation even if it finds no room for the replacement.
         let is_stopped = alloc.row.is_server_terminal() && !alloc.row.desired_description.contains("because it failed");
@@ -68,27 +74,12 @@ impl<'e> CheckedJob<'e> {
             && self.is_missed(alloc)
     }
 
-    /// The tasks that should run, and have not run steadily since they failed. The earliest to fail is first.
+    /// Returns the tasks that should run, and have not run steadily since they failed. The earliest to fail is first.
     pub fn failing_tasks(&self) -> &[FailingTask<'e>] {
         self.failing.get_or_init(|| {
-            let is_failing = |failing: &FailingTask<'e>| match failing.task.running_since {
-                _ if failing.alloc.row.is_terminal() => self.is_left_failed(failing.alloc),
-                _ if failing.alloc.row.client_status() == ClientStatus::Disconnected => false,
-                Some(since) => failing
-                    .task
-                    .probation(failing.alloc.version())
-                    .is_some_and(|time| !self.cluster.has_come(since.after(time))),
-                // A new version may be the repair.
-                None if failing.alloc.version() > failing.run.version && !failing.task.has_failed_here => false,
-                // A replacement that hangs has a problem of its own.
-                None if !failing.task.has_failed_here => {
-                    failing.task.waiting.is_none()
-                        && !self.cluster.has_passed(TIME_TO_START, failing.alloc.tracked.placed)
-                }
-                None => failing.task.waiting.is_none(),
-            };
             let allocs = if self.row.stop { Vec::new() } else { self.with_issues() };
-            let mut tasks: Vec<_> = allocs.iter().flat_map(|alloc| alloc.failures()).filter(is_failing).collect();
+            let failures = allocs.iter().flat_map(|alloc| alloc.failures());
+            let mut tasks: Vec<_> = failures.filter(|failing| self.is_still_failing(*failing)).collect();
             // In a snapshot, the entry of a failure is only the last that changed its allocation.
             if tasks.iter().all(|failing| failing.run.first.or_earlier) {
                 tasks.sort_by_key(|failing| failing.run.first.time);
@@ -102,17 +93,44 @@ impl<'e> CheckedJob<'e> {
         })
     }
 
+    fn is_still_failing(&self, FailingTask { alloc, task, run }: FailingTask<'e>) -> bool {
+        if alloc.row.is_terminal() {
+            return self.is_left_failed(alloc);
+        }
+        if alloc.row.client_status() == ClientStatus::Disconnected {
+            return false;
+        }
+        if let Some(since) = task.running_since {
+            return task.probation(alloc.version()).is_some_and(|time| !self.cluster.has_come(since.after(time)));
+        }
+        // A task that waits for a template has that issue instead.
+        if task.waiting.is_some() {
+            return false;
+        }
+        if task.has_failed_here {
+            return true;
+        }
+        // The task has only inherited its failures. A new version may be the repair, and a replacement that hangs has a
+        // problem of its own.
+        alloc.version() <= run.version && !self.cluster.has_passed(TIME_TO_START, alloc.tracked.placed)
+    }
+
     /// Returns when a task last failed as the `quoted` one did, or `None` while a client keeps trying such a task.
     pub fn last_attempt_like(&self, quoted: FailingTask<'e>) -> Option<Mark> {
         let kind = |failing: &FailingTask<'e>| failing.error(self.cluster).map(|error| error.kind);
         let tasks = self.cluster.state.as_far_as_known(|| self.failing_tasks());
-        let mut alike = tasks.iter().filter(|failing| kind(failing) == kind(&quoted)).chain([&quoted]);
-        alike.try_fold(quoted.run.latest, |last, failing| {
-            failing.alloc.row.is_terminal().then(|| last.max_by_entry(failing.run.latest))
-        })
+        let mut last = quoted.run.latest;
+        for failing in tasks.iter().filter(|failing| kind(failing) == kind(&quoted)).chain([&quoted]) {
+            if !failing.alloc.row.is_terminal() {
+                return None;
+            }
+            last = last.max_by_entry(failing.run.latest);
+        }
+        Some(last)
     }
 
-    /// A parent answers for its runs once they fail. If some usually do, only retries that go on for long are news.
+    /// Returns true if this job is a run whose failure is reported as a problem of its parent, or not at all. If some
+    /// runs usually fail, only retries that go on for long are a problem of the run itself.
     fn is_reported_by_parent(&self, failing: FailingTask<'e>) -> bool {
         let Some(parent) = self.row.parent() else { return false };
         let runs = self.cluster.health.job(&parent).runs();
@@ -121,14 +139,13 @@ impl<'e> CheckedJob<'e> {
         }
         if self.row.dispatched && runs.tally.fails_as_usual() {
             let do_others_succeed = runs.succeeded_at.is_some_and(|at| at.is_after(failing.run.first));
-            return !self
-                .cluster
-                .has_passed(if do_others_succeed { USUAL_RETRIES } else { FAIL_AFTER }, failing.run.first);
+            let patience = if do_others_succeed { USUAL_RETRIES } else { FAIL_AFTER };
+            return !self.cluster.has_passed(patience, failing.run.first);
         }
         runs.failing.is_some()
     }
 
-    /// The allocations that work at the moment, between two failures of a task that they need.
+    /// Returns the allocations that work at the moment, between two failures of a task that they need.
     pub fn unsteady(&self) -> Vec<CheckedAlloc<'e>> {
         let needs = self.tracked.needs.as_deref();
         let is_essential = |failing: &&FailingTask<'_>| {
@@ -141,6 +158,7 @@ impl<'e> CheckedJob<'e> {
         allocs
     }
 
+    /// Counts, for each node, the allocations that work only between two failures.
     pub fn unsteady_on_nodes(&self) -> HashMap<&'e Id, usize> {
         let mut counts = HashMap::default();
         for alloc in &self.unsteady() {
@@ -149,10 +167,12 @@ impl<'e> CheckedJob<'e> {
         counts
     }
 
-    /// The task's driver, if that failed to start the task and does not work on the node.
+    /// Returns the name of the task's driver, if that failed to start the task and does not work on the node.
     pub fn broken_driver(&self, node: CheckedNode<'_>, failing: FailingTask<'_>) -> Option<String> {
-        let needs = matches!(&failing.run.failure, TaskFailure::Start { step, .. } if step == "driver failure")
-            .then(|| self.needs())?;
+        if !matches!(&failing.run.failure, TaskFailure::Start { step, .. } if step == "driver failure") {
+            return None;
+        }
+        let needs = self.needs();
         let task =
             needs.group(&failing.alloc.row.task_group)?.tasks.iter().find(|task| *task.name == *failing.task.name)?;
         (node.tracked.driver(&task.driver).is_some() && !node.tracked.can_run(&task.driver))

@@ -1,4 +1,4 @@
-//! The evaluation that keeps a job pending after it has stopped or finished.
+//! Finds the *hold* of a job: a delayed or blocked evaluation that keeps it pending after it has stopped or finished.
 
 use super::acts::{ActChange, ChangedObject, KnownAct};
 use super::job::CheckedJob;

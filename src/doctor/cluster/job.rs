@@ -1,4 +1,8 @@
-//! One job as the checks see it.
+//! One job as the checks see it: its row in the state, together with what the record of health knows of its past.
+//!
+//! An allocation *works* if it runs and nothing shows that it fails to do its job. A job is *short* while fewer work
+//! than it wants. A *slot* is one place that the job wants filled: an allocation's name, such as `web.app[2]`, or a
+//! node for a system job. A *run* is a child of a periodic or parameterized job.
 
 use std::cell::{Cell, OnceCell};
 use std::rc::Rc;
@@ -37,15 +41,18 @@ use crate::types::Index;
 pub(crate) struct CheckedJob<'e> {
     pub cluster: &'e ClusterView<'e>,
     pub row: &'e Job,
+    /// What the record of health has on the job.
     pub tracked: &'e TrackedJob,
     /// An earlier check has said why the job lacks allocations.
     pub is_explained: Cell<bool>,
     pub open: OpenProblems,
+    // These three cache the results of `unsettled`, `failing_tasks` and `spec`.
     pub(crate) unsettled: OnceCell<Vec<CheckedAlloc<'e>>>,
     pub(crate) failing: OnceCell<Vec<FailingTask<'e>>>,
     pub(crate) spec: OnceCell<Option<Rc<Row>>>,
 }
 
+/// An allocation's row in the state, together with what the record of health has on it.
 #[derive(Clone, Copy)]
 pub(crate) struct CheckedAlloc<'e> {
     pub row: &'e Alloc,
@@ -66,7 +73,7 @@ impl CheckedAlloc<'_> {
         self.row.health?.healthy
     }
 
-    /// Whether a task of it has exited with 0 by design since a moment, and not for the first time.
+    /// Returns true if one of its tasks has exited with 0 by design since a moment, and not for the first time.
     pub fn has_exited_as_usual(&self, since: Mark) -> bool {
         self.tracked.tasks.iter().any(|task| {
             task.run.is_none()
@@ -80,7 +87,7 @@ impl CheckedAlloc<'_> {
             && self.tracked.tasks.iter().all(|task| task.waiting.is_none())
     }
 
-    /// Whether it waits for the next run of a task that exits with 0 by design.
+    /// Returns true if the allocation waits for the next run of a task that exits with 0 by design.
     pub fn is_between_runs(&self) -> bool {
         let mut tasks = self.tracked.tasks.iter();
         !self.row.is_terminal()
@@ -128,7 +135,7 @@ impl<'e> CheckedJob<'e> {
             .filter_map(|id| Some(CheckedAlloc { row: state.untraced().alloc(id)?, tracked: health.alloc(id) }))
     }
 
-    /// In no order, without those of a purged job of the same name.
+    /// Returns the rows of the job's allocations in no order, without those of a purged job of the same name.
     pub fn rows(&self) -> impl Iterator<Item = &'e Alloc> + use<'e> {
         let job = self.row;
         self.cluster.state.allocs_of(&job.key).map(|alloc| &**alloc).filter(move |alloc| belongs_to(alloc, job))
@@ -140,7 +147,8 @@ impl<'e> CheckedJob<'e> {
         self.rows().map(|row| CheckedAlloc { row, tracked: health.alloc(&row.id) })
     }
 
-    /// All of a group, oldest first. This takes time in a large job, so it is for the search for a cause.
+    /// Returns all allocations of a group, the oldest first. This takes time in a large job, so it is meant for the
+    /// search for a cause.
     pub fn all_allocs(&self, group: &str) -> Vec<CheckedAlloc<'e>> {
         oldest_first(self.allocs().filter(|alloc| *alloc.row.task_group == *group).collect())
     }
@@ -153,6 +161,7 @@ impl<'e> CheckedJob<'e> {
         (is_unchanged && self.unfinished_evals().next().is_none()).then_some(run)
     }
 
+    /// Returns what the rows that garbage collection has left prove about the job's past.
     pub fn traces(&self) -> JobTraces<'e> {
         self.cluster.health.traces(self.row, self.cluster.state.untraced())
     }
@@ -165,15 +174,17 @@ impl<'e> CheckedJob<'e> {
         self.row.job_type() == JobType::Service && !self.row.is_parent()
     }
 
+    /// Returns true for a system or sysbatch job.
     pub fn is_on_every_node(&self) -> bool {
         self.row.job_type().is_on_every_node()
     }
 
+    /// Returns true if a running cluster has given the allocations of a system or sysbatch job, but not the nodes.
     pub fn lacks_only_nodes(&self) -> bool {
         topics::lacks_only_nodes(self.row, self.cluster.state.untraced().coverage())
     }
 
-    /// Returns the row of the job, or `None` if it cannot be read.
+    /// Returns the whole specification of the job, or `None` if it cannot be read.
     pub fn spec(&self) -> Option<&Row> {
         self.spec.get_or_init(|| self.cluster.stored.job(self.row.origin)).as_deref()
     }
@@ -182,7 +193,7 @@ impl<'e> CheckedJob<'e> {
         self.spec().map(JobModel::of)
     }
 
-    /// The job as the allocation runs it.
+    /// Returns the specification of the job in the version that the allocation runs.
     pub fn spec_of(&self, alloc: CheckedAlloc<'_>) -> Option<Rc<Row>> {
         self.cluster.stored.job(alloc.row.job.as_ref()?.origin)
     }
@@ -196,6 +207,7 @@ impl<'e> CheckedJob<'e> {
         Some(message.without_secrets(&self.secrets_of(alloc)?))
     }
 
+    /// Returns what the job's groups need of a node.
     pub fn needs(&self) -> Rc<JobNeeds> {
         self.tracked.needs.clone().unwrap_or_else(|| self.cluster.stored.needs(self.row.origin))
     }
@@ -208,37 +220,40 @@ impl<'e> CheckedJob<'e> {
         self.tracked.allocs.group(group).map(|group| group.count).unwrap_or_default()
     }
 
-    /// The sum of the counts of a service's groups.
+    /// Returns the sum of the counts of a service's groups.
     pub fn wanted(&self) -> i64 {
         self.row.groups.iter().map(|group| group.count).fold(0, i64::saturating_add)
     }
 
-    /// Since when less has worked than the job asks for.
+    /// Returns since when fewer allocations have worked than the job wants.
     pub fn short_since(&self) -> Option<Mark> {
         self.tracked.allocs.short_since()
     }
 
-    /// Whether a service or a system job has everything that it wants working steadily.
+    /// Returns true if a service or a system job has everything that it wants working steadily.
     pub fn is_whole(&self) -> bool {
-        let recovery = self.tracked.timeline.outage().map(|outage| outage.recovery);
-        let is_over = |recovery: Recovery| {
-            recovery.probation.is_zero() || self.cluster.has_passed(recovery.probation, recovery.at)
-        };
-        recovery.is_none_or(|recovery| recovery.is_some_and(is_over)) && self.failing_tasks().is_empty()
+        if let Some(outage) = self.tracked.timeline.outage() {
+            let Some(Recovery { at, probation }) = outage.recovery else { return false };
+            if !probation.is_zero() && !self.cluster.has_passed(probation, at) {
+                return false;
+            }
+        }
+        self.failing_tasks().is_empty()
     }
 
-    /// Whether the leader launches this job on a schedule.
+    /// Returns true if the leader launches this job on a schedule. A job that is also parameterized is launched only in
+    /// its dispatched children.
     pub fn is_scheduled(&self) -> bool {
         self.row.periodic == Some(true) && !self.row.stop && self.row.parameterized_block == self.row.dispatched
     }
 
-    /// What the client said when it began to stop the allocation, without secrets.
+    /// Returns what the client said when it began to stop the allocation, without secrets.
     pub fn kill_message(&self, alloc: CheckedAlloc<'_>) -> Option<String> {
         let message = self.quote(alloc, alloc.tracked.kill_message()?)?;
-        Some(message).filter(|message| !message.is_empty())
+        (!message.is_empty()).then_some(message)
     }
 
-    /// Whether the job lacks an allocation that it asks for, or one has failed and has no replacement.
+    /// Returns true if the job lacks an allocation that it asks for, or if one has failed and has no replacement.
     pub fn is_short(&self) -> bool {
         self.short_since().is_some() || self.has_failed_alloc()
     }
@@ -248,16 +263,14 @@ impl<'e> CheckedJob<'e> {
         self.allocs_in(&self.tracked.allocs.with_issues).any(|alloc| self.is_left_failed(alloc))
     }
 
-    /// A group that has fewer allocations, started or not, than it should.
+    /// Returns the name of a group that has fewer allocations than it should, whether or not those have started.
     pub fn unplaced_group(&self) -> Option<&'e str> {
         let allocs = &self.tracked.allocs;
         let mut groups = allocs.groups.iter().zip(self.row.groups.iter());
         let (group, _) = groups.find(|(group, spec)| {
-            (group.short_since.is_some() && group.count.placed() < if self.is_service() { spec.count } else { 1 })
-                || group
-                    .lacking
-                    .keys()
-                    .any(|node| allocs.slot_on(group, node).is_none_or(|slot| slot.count.placed() == 0))
+            let wanted = if self.is_service() { spec.count } else { 1 };
+            let has_none_on = |node| allocs.slot_on(group, node).is_none_or(|slot| slot.count.placed() == 0);
+            (group.short_since.is_some() && group.count.placed() < wanted) || group.lacking.keys().any(has_none_on)
         })?;
         Some(&group.name)
     }
@@ -270,15 +283,22 @@ impl<'e> CheckedJob<'e> {
     /// Returns true if an allocation of this group that finds no node is a canary: the group has all that it asks for,
     /// and its update begins with canaries that have not been promoted.
     pub fn lacks_canary(&self, group: &str) -> bool {
-        let (Some(own), true) = (self.group(group), self.is_service()) else { return false };
+        let Some(spec) = self.group(group) else { return false };
+        if !self.is_service() {
+            return false;
+        }
         let mut outdated = self.tracked.allocs.outdated.iter().filter_map(|id| self.cluster.state.untraced().alloc(id));
         let is_promoted = |deployment: &Deployment| {
             let mut groups = deployment.groups.iter();
-            groups.any(|(name, state)| *name == own.name && (state.promoted || state.desired_canaries == 0))
+            groups.any(|(name, state)| *name == spec.name && (state.promoted || state.desired_canaries == 0))
         };
-        self.counts(group).placed() >= own.count
-            && outdated.any(|alloc| alloc.task_group == own.name)
-            && self.cluster.stored.settings(self.row.origin, &own.name).is_some_and(|all| all.number(Canary) > 0)
+        self.counts(group).placed() >= spec.count
+            && outdated.any(|alloc| alloc.task_group == spec.name)
+            && self
+                .cluster
+                .stored
+                .settings(self.row.origin, &spec.name)
+                .is_some_and(|settings| settings.number(Canary) > 0)
             && !self.current_deployment().is_some_and(is_promoted)
     }
 
@@ -293,21 +313,22 @@ impl<'e> CheckedJob<'e> {
         Some(RunningCopies { running: running.count() as i64, wanted })
     }
 
-    /// Whether a group is down, if the allocations that only run between two failures do not count.
+    /// Returns true if a group is down. The allocations that only run between two failures do not count as working.
     pub fn is_down(&self) -> bool {
         let unsteady = self.unsteady();
         self.tracked.timeline.groups().iter().any(|group| {
-            let own = unsteady.iter().filter(|alloc| alloc.row.task_group == group.name).count() as i64;
-            GroupAllocs { working: (group.working - own).max(0), ..group.clone() }.state() == ServiceState::Down
+            let unsteady_in_group = unsteady.iter().filter(|alloc| alloc.row.task_group == group.name).count() as i64;
+            GroupAllocs { working: (group.working - unsteady_in_group).max(0), ..group.clone() }.state()
+                == ServiceState::Down
         })
     }
 
-    /// The allocations that run, but that had not passed their health checks by the deadline.
+    /// Returns the allocations that run, but that had not passed their health checks by the deadline.
     pub fn unhealthy(&self) -> impl Iterator<Item = CheckedAlloc<'e>> + use<'_, 'e> {
         self.unsettled().iter().copied().filter(|alloc| alloc.tracked.phase == Some(AllocPhase::Unhealthy))
     }
 
-    /// The allocations that run, and that fail a health check now.
+    /// Returns the allocations that run, and that fail a health check now.
     pub fn failing_checks(&self) -> impl Iterator<Item = CheckedAlloc<'e>> + use<'_, 'e> {
         self.unsettled().iter().copied().filter(|alloc| alloc.tracked.phase == Some(AllocPhase::Failing))
     }
@@ -327,6 +348,7 @@ impl<'e> CheckedJob<'e> {
         self.tracked.allocs.slot(alloc.row, alloc.tracked)
     }
 
+    /// Returns true if Nomad has linked the allocation to a replacement, or has placed a newer one in its slot.
     pub fn is_replaced(&self, alloc: CheckedAlloc<'e>) -> bool {
         self.cluster.has_replacement(alloc.row)
             || self.slot(alloc).is_some_and(|slot| slot.placed > alloc.row.indexes.create)
@@ -339,33 +361,38 @@ impl<'e> CheckedJob<'e> {
         !is_scheduling && allocs.iter().any(|alloc| !self.is_replaced(*alloc))
     }
 
-    /// Whether the job still wants an allocation in this one's place, and no replacement has begun to run.
+    /// Returns true if the job still wants an allocation in this one's slot, and no replacement has begun to run.
     pub fn is_missed(&self, alloc: CheckedAlloc<'e>) -> bool {
-        let Some(group) = self.group(&alloc.row.task_group).filter(|_| !self.row.stop) else { return false };
-        let is_replacement_gone = || {
-            self.cluster.has_replacement(alloc.row)
-                && self.cluster.state.alloc(&alloc.row.next).is_none_or(|next| is_withdrawn(next))
-        };
-        alloc.tracked.number().is_none_or(|number| number < group.count.max(self.is_on_every_node().into()))
-            && !is_withdrawn(alloc.row)
-            && !is_replacement_gone()
-            && self.slot(alloc).is_none_or(|slot| slot.started <= alloc.row.indexes.create)
-            && if !self.is_on_every_node() {
-                self.counts(&group.name).running < group.count || alloc.is_canary()
-            } else if self.lacks_only_nodes() && !self.cluster.health.nodes.contains_key(&alloc.row.node_id) {
-                !alloc.row.is_server_terminal()
-            } else {
-                self.cluster.node(&alloc.row.node_id).is_some_and(|node| node.takes_work())
-            }
+        let Some(group) = self.group(&alloc.row.task_group) else { return false };
+        // A job on every node has one allocation for each node, whatever its count.
+        let count = group.count.max(self.is_on_every_node().into());
+        let is_beyond_count = alloc.tracked.number().is_some_and(|number| number >= count);
+        // Nomad withdraws a replacement if the original, whose client was disconnected, returns.
+        if self.row.stop || is_beyond_count || is_withdrawn(alloc.row) {
+            return false;
+        }
+        let is_replacement_gone = self.cluster.has_replacement(alloc.row)
+            && self.cluster.state.alloc(&alloc.row.next).is_none_or(|next| is_withdrawn(next));
+        if is_replacement_gone || self.slot(alloc).is_some_and(|slot| slot.started > alloc.row.indexes.create) {
+            return false;
+        }
+        if !self.is_on_every_node() {
+            return self.counts(&group.name).running < group.count || alloc.is_canary();
+        }
+        // If the node is unknown, only the scheduler's wish to keep the allocation shows that it is still wanted there.
+        if self.lacks_only_nodes() && !self.cluster.health.nodes.contains_key(&alloc.row.node_id) {
+            return !alloc.row.is_server_terminal();
+        }
+        self.cluster.node(&alloc.row.node_id).is_some_and(|node| node.takes_work())
     }
 
-    /// Those that have yet to start, although none of their tasks has failed or waits for a template.
+    /// Returns the allocations that have yet to start, although none of their tasks has failed or waits for a template.
     pub fn starting(&self) -> impl Iterator<Item = CheckedAlloc<'e>> + use<'_, 'e> {
         let failing: foldhash::HashSet<_> = self.failing_tasks().iter().map(|failing| &failing.alloc.row.id).collect();
         self.unsettled().iter().copied().filter(move |alloc| alloc.is_starting() && !failing.contains(&alloc.row.id))
     }
 
-    /// Pending or blocked.
+    /// Returns the job's evaluations that are pending or blocked.
     pub fn unfinished_evals(&self) -> impl Iterator<Item = &'e Eval> + use<'e> {
         self.cluster.state.unfinished_evals(&self.row.key).map(|eval| &**eval)
     }
@@ -374,12 +401,13 @@ impl<'e> CheckedJob<'e> {
         self.unfinished_evals().filter(|eval| eval.status() == EvalStatus::Pending)
     }
 
-    /// Oldest first.
+    /// Returns the job's deployments, the oldest first, without those of a purged job of the same name. A stopped job
+    /// has none.
     pub fn deployments(&self) -> Vec<&'e Deployment> {
-        let all = self.cluster.state.deployments_of(&self.row.key).map(|deployment| &**deployment);
-        let mut own: Vec<_> = all.filter(|d| !self.row.stop && d.indexes.create >= self.row.indexes.create).collect();
-        own.sort_by_key(|deployment| deployment.indexes.create);
-        own
+        let mut deployments: Vec<_> = self.cluster.state.deployments_of(&self.row.key).map(|row| &**row).collect();
+        deployments.retain(|deployment| !self.row.stop && deployment.indexes.create >= self.row.indexes.create);
+        deployments.sort_by_key(|deployment| deployment.indexes.create);
+        deployments
     }
 
     /// Returns the last deployment of the job's current version.
@@ -387,25 +415,27 @@ impl<'e> CheckedJob<'e> {
         self.deployments().pop().filter(|last| last.job_version == self.row.version)
     }
 
-    /// Whether the deployment of the job's current version has failed.
+    /// Returns true if the deployment of the job's current version has failed.
     pub fn has_failed_deployment(&self) -> bool {
         self.current_deployment().is_some_and(|last| last.status() == DeploymentStatus::Failed)
     }
 
-    /// The entry at which the job's last failed deployment failed.
+    /// Returns the entry at which the job's last failed deployment failed.
     pub fn deployment_failure(&self) -> Option<Index> {
         let failed =
             self.deployments().into_iter().rfind(|deployment| deployment.status() == DeploymentStatus::Failed)?;
         Some(self.cluster.status_change(failed).at.index)
     }
 
-    /// Whether a deployment failed during an outage that is not over. The failure and its rollback are then its stages.
+    /// Returns true if a deployment failed during an outage that is not over. The failure and its rollback are then
+    /// stages of that outage's problem, unless they already are a problem of their own.
     pub fn has_failed_deployment_in_outage(&self) -> bool {
-        let outage = self.tracked.timeline.outage().filter(|_| !self.open.has_deployment_problem);
-        outage.zip(self.deployment_failure()).is_some_and(|(outage, failure)| {
-            let is_unsteady = |Recovery { at, probation }| !self.cluster.has_passed(probation, at);
-            (outage.since.index <= failure || outage.since.or_earlier) && outage.recovery.is_none_or(is_unsteady)
-        })
+        let Some(failure) = self.deployment_failure() else { return false };
+        let Some(outage) = self.tracked.timeline.outage() else { return false };
+        let is_unsteady = |Recovery { at, probation }| !self.cluster.has_passed(probation, at);
+        !self.open.has_deployment_problem
+            && (outage.since.index <= failure || outage.since.or_earlier)
+            && outage.recovery.is_none_or(is_unsteady)
     }
 
     pub fn active_deployment(&self) -> Option<&'e Deployment> {
@@ -413,7 +443,7 @@ impl<'e> CheckedJob<'e> {
     }
 }
 
-/// Ledgers store this type.
+/// How many allocations of a group run, and how many the job wants. Ledgers store this type.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct RunningCopies {
     pub running: i64,
@@ -421,7 +451,7 @@ pub(crate) struct RunningCopies {
 }
 
 impl RunningCopies {
-    /// `3 copies run, 1 more than the job wants`.
+    /// Returns a clause such as `3 copies run, 1 more than the job wants`.
     pub fn words(self, tense: Tense) -> String {
         let RunningCopies { running, wanted } = self;
         let copies = match running {
@@ -442,6 +472,7 @@ impl RunningCopies {
 pub(crate) struct OpenProblems {
     /// An outage is open, and is known to be more than an interruption.
     pub has_outage: bool,
+    /// The runs of this parent have an open problem, because they fail.
     pub has_failing_runs: bool,
     /// A failed deployment is still a problem, although garbage collection has removed it.
     pub is_deployment_held: bool,
@@ -449,6 +480,7 @@ pub(crate) struct OpenProblems {
     pub is_looking_back: bool,
     /// The outage's problem says why the job is short, although garbage collection has removed the symptom.
     pub is_explained: bool,
+    /// The start of the open problem of a stalled deployment.
     pub stalled_since: Option<Mark>,
     /// A failed deployment or a rollback is a problem of its own.
     pub has_deployment_problem: bool,
@@ -458,7 +490,7 @@ pub(crate) struct OpenProblems {
     pub rollback_in_outage: Option<Index>,
 }
 
-/// The CSI volumes that a group asks for.
+/// Returns the keys of the CSI volumes that a group asks for.
 pub fn csi_volumes(job: &CheckedJob<'_>, group: &str) -> Vec<RowKey> {
     let needs = job.needs();
     let Some(needs) = needs.group(group).filter(|needs| !needs.csi_volumes.is_empty()) else { return Vec::new() };

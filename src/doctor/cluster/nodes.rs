@@ -1,9 +1,13 @@
-//! The acts by which a node takes no work, or no longer fits a job.
+//! Finds the acts by which a node takes no work, or no longer fits a job.
+//!
+//! A node *takes work* if it is ready and eligible. Wherever a function takes the entry `by`, it ignores the acts after
+//! that entry.
 
 use super::acts::{ActChange, ChangedObject, KnownAct};
 use super::job::CheckedJob;
 use super::view::{CheckedNode, ClusterView};
 use crate::cluster::acts::node_changes::{DriverState, NodeChange, NodeValue};
+use crate::cluster::acts::senders::Sender;
 use crate::cluster::health::Mark;
 use crate::cluster::health::acts::{ActReason, ActTarget, RecentAct};
 use crate::cluster::health::nodes::NodeTransitionKind::{
@@ -32,6 +36,7 @@ impl<'e> From<CheckedNode<'e>> for KnownNode<'e> {
 }
 
 impl<'e> ClusterView<'e> {
+    /// Returns the nodes of the cluster, and those that were removed a short time ago.
     pub fn known_nodes(&'e self) -> impl Iterator<Item = KnownNode<'e>> {
         self.state.depend_on(TableName::Nodes);
         let removed = self.health.removed_nodes.iter().map(|(id, node)| (id, &node.tracked));
@@ -39,9 +44,12 @@ impl<'e> ClusterView<'e> {
     }
 
     pub fn known_node(&'e self, id: &'e Id) -> Option<KnownNode<'e>> {
-        let removed = || self.health.removed_nodes.get(id).map(|node| &node.tracked);
-        let current = self.state.node(id).and(self.health.nodes.get(id));
-        Some(KnownNode { cluster: self, id, tracked: current.or_else(removed)? })
+        if self.state.node(id).is_some()
+            && let Some(tracked) = self.health.nodes.get(id)
+        {
+            return Some(KnownNode { cluster: self, id, tracked });
+        }
+        Some(KnownNode { cluster: self, id, tracked: &self.health.removed_nodes.get(id)?.tracked })
     }
 }
 
@@ -54,17 +62,20 @@ impl<'e> KnownNode<'e> {
         self.tracked.takes_work && self.cluster.state.node(self.id).is_some()
     }
 
+    /// Returns the request that changed the node at this moment, if the log has it.
     fn act_at(self, at: Mark) -> Option<&'e RecentAct> {
         self.cluster.health.acts.at(&ActTarget::Node(self.id.clone()), at.index)
     }
 }
 
-/// The last missed heartbeat up to an entry, or else the entry that marked the node as down.
+/// Returns the node's last missed heartbeat. If the node has come back since, or has missed none, it returns the entry
+/// that marked the node as down.
 pub fn silence<'e>(node: impl Into<KnownNode<'e>>, by: Index) -> Option<KnownAct> {
     let node = node.into();
     let missed = node.tracked.silences().filter(|at| at.index <= by).last();
-    let is_back =
-        |at: Mark| node.tracked.last(&[Returned]).is_some_and(|turn| (at.index..=by).contains(&turn.at.index));
+    let is_back = |at: Mark| {
+        node.tracked.last(&[Returned]).is_some_and(|transition| (at.index..=by).contains(&transition.at.index))
+    };
     let acts = node.cluster.health.acts.on(&ActTarget::NodeLoss(node.id.clone()));
     match acts.iter().rfind(|act| act.at.index <= by) {
         Some(down) if missed.is_none_or(|missed| missed.index < down.at.index && is_back(missed)) => {
@@ -78,17 +89,20 @@ pub fn missed_heartbeat(node: KnownNode<'_>, at: Mark) -> KnownAct {
     node.cluster.event(at, node.object(), ActChange::MissedHeartbeat { restore: restore_before_silence(node, at) })
 }
 
-/// The index of the restore that brought the node back, if the node did not reconnect between then and `missed`. Such a
-/// node may never have sent a heartbeat to this cluster.
+/// Returns the index of the restore that brought the node back, if it did not reconnect between then and `missed`. Such
+/// a node may never have sent a heartbeat to this cluster.
 fn restore_before_silence(node: KnownNode<'_>, missed: Mark) -> Option<Index> {
     let tracker = node.cluster.tracker;
-    let restored = tracker.restored.filter(|_| tracker.restored_nodes.contains(node.id))?.index;
-    let mut returns = node.tracked.turns.iter().filter(|turn| turn.kind == Returned);
-    let has_returned = returns.any(|turn| (restored..missed.index).contains(&turn.at.index));
+    if !tracker.restored_nodes.contains(node.id) {
+        return None;
+    }
+    let restored = tracker.restored?.index;
+    let mut returns = node.tracked.turns.iter().filter(|transition| transition.kind == Returned);
+    let has_returned = returns.any(|transition| (restored..missed.index).contains(&transition.at.index));
     (restored < missed.index && !has_returned).then_some(restored)
 }
 
-/// What became of the node of an allocation that was lost by that entry.
+/// Returns the missed heartbeat or the purge of the node with which an allocation was lost.
 pub fn loss<'e>(cluster: &'e ClusterView<'e>, alloc: &Alloc, by: Index) -> Option<KnownAct> {
     match cluster.node(&alloc.node_id) {
         Some(node) => silence(node, by).filter(|act| act.index > alloc.indexes.create),
@@ -96,24 +110,20 @@ pub fn loss<'e>(cluster: &'e ClusterView<'e>, alloc: &Alloc, by: Index) -> Optio
     }
 }
 
+/// Returns the purge of a node, if that is the last act on it.
 pub fn purge(cluster: &ClusterView<'_>, id: &Id, name: String) -> Option<KnownAct> {
     // A purged node can join again under its ID, so only the last purge counts.
     let purge = cluster.health.acts.on(&ActTarget::Node(id.clone())).last().filter(|act| act.is_deletion)?;
     Some(cluster.act(purge.at, purge.by.as_ref(), ChangedObject::Node { id: id.to_string(), name }, ActChange::Deleted))
 }
 
-/// The start of the node's last drain.
+/// Returns the start of the node's last drain.
 pub fn drain<'e>(node: impl Into<KnownNode<'e>>) -> Option<KnownAct> {
     let node = node.into();
     let at = node.tracked.last(&[DrainStarted])?.at;
-    // The node remembers who changed the drain last.
-    let is_unchanged = node.tracked.last(&[DrainStarted, DrainChanged])?.kind == DrainStarted;
-    let stored = node.cluster.state.node(node.id).and_then(|row| row.last_drain.as_ref()).filter(|_| is_unchanged);
-    let accessor = stored.map(|drain| drain.accessor_id.strip_prefix("token:").unwrap_or(&drain.accessor_id));
+    let sender_in_row = sender_of_last_drain(node);
     let act = node.act_at(at);
-    // Without ACLs, the field has a placeholder.
-    let accessor = accessor.filter(|accessor| matches!(Id::new(accessor), Id::Uuid(_)));
-    let by = act.and_then(|act| act.by.clone()).or_else(|| Some(node.cluster.senders.of_accessor(accessor?)));
+    let by = act.and_then(|act| act.by.clone()).or(sender_in_row);
     let message = match act.and_then(|act| act.reason.as_ref()) {
         Some(ActReason::Message(message)) => Some(message.clone()),
         _ => None,
@@ -121,33 +131,50 @@ pub fn drain<'e>(node: impl Into<KnownNode<'e>>) -> Option<KnownAct> {
     Some(node.cluster.act(at, by.as_ref(), node.object(), ActChange::DrainStarted { message }))
 }
 
-/// What made the node ineligible, which a drain does too.
+/// Returns who started the node's last drain, according to its row. The row has only the token that changed the drain
+/// last, so it does not show that once the drain has been changed.
+fn sender_of_last_drain(node: KnownNode<'_>) -> Option<Sender> {
+    let drain = node.cluster.state.node(node.id)?.last_drain.as_ref()?;
+    if node.tracked.last(&[DrainStarted, DrainChanged])?.kind != DrainStarted {
+        return None;
+    }
+    let accessor = drain.accessor_id.strip_prefix("token:").unwrap_or(&drain.accessor_id);
+    // Without ACLs, the field has a placeholder.
+    matches!(Id::new(accessor), Id::Uuid(_)).then(|| node.cluster.senders.of_accessor(accessor))
+}
+
+/// Returns the act that made the node ineligible, which can be the start of a drain.
 pub fn ineligibility<'e>(node: impl Into<KnownNode<'e>>) -> Option<KnownAct> {
     let node = node.into();
-    let turn =
-        node.tracked.last(&[DrainStarted, MadeIneligible, MadeEligible]).filter(|_| node.tracked.is_ineligible)?;
-    let act = node.act_at(turn.at);
-    // The event that a plan adds to a node has no time.
-    let at = act.filter(|_| turn.at.time.is_none()).map_or(turn.at, |act| act.at);
+    if !node.tracked.is_ineligible {
+        return None;
+    }
+    let transition = node.tracked.last(&[DrainStarted, MadeIneligible, MadeEligible])?;
+    let act = node.act_at(transition.at);
+    // The event that a plan adds to a node has no time, so the plan's entry gives it.
+    let at = match act {
+        Some(act) if transition.at.time.is_none() => act.at,
+        _ => transition.at,
+    };
     let were_plans_rejected = act.is_some_and(|act| matches!(act.reason, Some(ActReason::PlansRejected)));
     let by = act.and_then(|act| act.by.as_ref());
     let change = ActChange::MadeIneligible { were_plans_rejected };
-    match turn.kind {
+    match transition.kind {
         DrainStarted => drain(node),
         MadeIneligible => Some(node.cluster.act(at, by, node.object(), change)),
         _ => None,
     }
 }
 
-/// The first reason for which the node takes no work now.
+/// Returns the earliest of the acts by which the node takes no work now.
 pub fn absence(node: KnownNode<'_>) -> Option<KnownAct> {
-    let silence = silence(node, node.cluster.now.index).filter(|_| node.tracked.is_down);
+    let silence = if node.tracked.is_down { silence(node, node.cluster.now.index) } else { None };
     let is_gone = node.cluster.state.node(node.id).is_none();
-    let purge = is_gone.then(|| purge(node.cluster, node.id, node.tracked.name.clone())).flatten();
+    let purge = if is_gone { purge(node.cluster, node.id, node.tracked.name.clone()) } else { None };
     [silence, ineligibility(node), purge].into_iter().flatten().min_by_key(|act| act.index)
 }
 
-/// The last registration of the node with such a change.
+/// Returns the last registration of the node that has a change which `bears` accepts.
 pub fn last_change<'e>(node: impl Into<KnownNode<'e>>, bears: impl Fn(&NodeChange) -> bool) -> Option<KnownAct> {
     let node = node.into();
     let acts = node.cluster.health.acts.on(&ActTarget::NodeSetup(node.id.clone()));
@@ -159,6 +186,7 @@ pub fn last_change<'e>(node: impl Into<KnownNode<'e>>, bears: impl Fn(&NodeChang
     )
 }
 
+/// Returns the last registration in which the node reported that this driver is not healthy.
 pub fn driver_failure(node: CheckedNode<'_>, driver: &str) -> Option<KnownAct> {
     last_change(
         node,
@@ -166,15 +194,16 @@ pub fn driver_failure(node: CheckedNode<'_>, driver: &str) -> Option<KnownAct> {
     )
 }
 
-/// Returns the first of the changes by which a node that fitted a group of the job no longer does.
+/// Returns the first of the changes by which a node that fitted a group of the job no longer does. It returns `None` if
+/// the node fits, or if no change explains one of its unmet needs, because it may then never have fitted.
 pub fn unfitness<'e>(node: impl Into<KnownNode<'e>>, job: &CheckedJob<'_>, needs: &GroupNeeds) -> Option<KnownAct> {
     let node = node.into();
     let acts = needs.objections(node.tracked).map(|objection| change_behind(objection, node, job, needs));
     acts.collect::<Option<Vec<_>>>()?.into_iter().min_by_key(|act| act.index)
 }
 
-/// Returns the change of the node that raised an objection. If the old value is hidden, only an allocation that the
-/// node had before the change shows that it fitted.
+/// Returns the change by which the node no longer meets the need `objection`. If the old value is hidden, only an
+/// allocation that the node had before the change shows that it fitted.
 pub fn change_behind(
     objection: NodeNeed<'_>,
     node: KnownNode<'_>,
@@ -191,8 +220,8 @@ pub fn change_behind(
     })?;
     let mut earlier = job.rows().filter(|alloc| alloc.node_id == *node.id && alloc.indexes.create < act.index);
     let had_fitted = earlier.any(|alloc| {
-        let then = job.cluster.stored.needs(alloc.job.as_ref().map(|version| version.origin));
-        then.group(&alloc.task_group).is_some_and(|group| group.has_constraint(&constraint.to_string()))
+        let needs_then = job.cluster.stored.needs(alloc.job.as_ref().map(|version| version.origin));
+        needs_then.group(&alloc.task_group).is_some_and(|group| group.has_constraint(&constraint.to_string()))
     });
     had_fitted.then_some(act)
 }
@@ -200,7 +229,8 @@ pub fn change_behind(
 /// Returns the missed heartbeat or the purge of a node that is down or gone.
 pub fn death<'e>(cluster: &'e ClusterView<'e>, node: &Id) -> Option<KnownAct> {
     match cluster.node(node) {
-        Some(node) => silence(node, cluster.now.index).filter(|_| node.is_down()),
+        Some(node) if node.is_down() => silence(node, cluster.now.index),
+        Some(_) => None,
         None => purge(cluster, node, cluster.former_name(node)),
     }
 }

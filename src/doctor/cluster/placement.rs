@@ -1,4 +1,7 @@
-//! Hands the cluster's nodes, allocations and volumes to the comparison in `cluster/placement`.
+//! Asks whether the next allocation of a group would fit on each node. This module gathers the cluster's nodes,
+//! allocations and volumes for that question, and `cluster/placement` compares them with what the group needs.
+//!
+//! The *usage* of a node is what its allocations hold. Each of those allocations is an *occupant*.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -22,6 +25,7 @@ use crate::fsm::table::TableName;
 /// The next allocation of a group, in one version of its job.
 pub struct NextAlloc<'p, 'e> {
     job: &'p CheckedJob<'e>,
+    /// Where that version of the job is stored.
     version: Origin,
     group: &'p str,
     is_canary: bool,
@@ -40,6 +44,7 @@ impl CheckedJob<'_> {
         group: &str,
         read: impl FnOnce(&NextAlloc<'_, '_>) -> T,
     ) -> Option<T> {
+        // `visit` takes a closure that may be called many times, so the one call has to take `read` out of an option.
         let mut read = Some(read);
         let mut answer = None;
         self.visit_next_alloc(version, group, &mut |next| answer = read.take().map(|read| read(next)))?;
@@ -56,25 +61,27 @@ impl CheckedJob<'_> {
         let mut live: Vec<_> =
             self.rows().filter(|alloc| !alloc.is_terminal() || self.has_done_its_work(alloc)).collect();
         live.sort_by_key(|alloc| &alloc.id);
+        // An allocation of the group is about to leave if it is outdated, on a dead node or marked for migration.
         let (leaving, staying): (Vec<_>, Vec<_>) = live.into_iter().partition(|alloc| {
-            let is_outdated = !is_canary && alloc.job.as_ref().is_some_and(|own| own.version < self.row.version);
+            let is_outdated = !is_canary && alloc.job.as_ref().is_some_and(|job| job.version < self.row.version);
             let is_lost = cluster.health.nodes.get(&alloc.node_id).is_some_and(|node| node.is_down);
             *alloc.task_group == *group && (is_outdated || is_lost || alloc.transition.migrate == Some(true))
         });
-        let own: Vec<_> = staying.iter().copied().filter(|alloc| *alloc.task_group == *group).collect();
-        let numbers: HashSet<_> = own.iter().filter_map(|alloc| cluster.health.alloc(&alloc.id).number()).collect();
+        let in_group: Vec<_> = staying.iter().copied().filter(|alloc| *alloc.task_group == *group).collect();
+        let numbers: HashSet<_> =
+            in_group.iter().filter_map(|alloc| cluster.health.alloc(&alloc.id).number()).collect();
         let peers = staying.iter().filter(|alloc| !alloc.is_terminal()).filter_map(|alloc| {
             Some(PlacedPeer { group: &alloc.task_group, node: cluster.health.nodes.get(&alloc.node_id)? })
         });
         let is_on_every_node = self.is_on_every_node();
-        let count = self.group(group).map_or(0, |own| own.count);
+        let count = self.group(group).map_or(0, |spec| spec.count);
         let context = PlacementContext {
             job: &self.row.key,
             number: volumes::deciding_number(self, needs, (0..count).filter(|number| !numbers.contains(number))),
             demand: cluster.stored.demand(version, &group.into())?,
             rules: cluster.stored.scheduler,
             peers: peers.collect(),
-            volumes: volumes::known_to(self, needs, &own),
+            volumes: volumes::known_to(self, needs, &in_group),
             is_on_every_node,
             knows_all_allocs: cluster.state.has_all(TableName::Allocs),
         };
@@ -86,7 +93,7 @@ impl CheckedJob<'_> {
             request: PlacementRequest::new(JobModel::of(&spec).group(group)?, needs, &context),
             replaced: leaving.iter().map(|alloc| (&alloc.node_id, &alloc.id)).collect(),
             served: if is_on_every_node {
-                own.iter().map(|alloc| &alloc.node_id).collect()
+                in_group.iter().map(|alloc| &alloc.node_id).collect()
             } else {
                 HashSet::default()
             },
@@ -104,7 +111,9 @@ impl CheckedJob<'_> {
         let needs = self.needs();
         let Some(groups) = needs.groups() else { return true };
         // The state of a volume is not part of any node.
-        groups.iter().any(|own| differences.affect(own) || !own.csi_volumes.is_empty() || !own.host_volumes.is_empty())
+        groups
+            .iter()
+            .any(|group| differences.affect(group) || !group.csi_volumes.is_empty() || !group.host_volumes.is_empty())
     }
 
     /// Returns true if one of the changes makes a difference to the comparison of a group with its node.
@@ -120,15 +129,15 @@ impl CheckedJob<'_> {
             };
             let mut crowded = changes
                 .iter()
-                .filter(|one| {
+                .filter(|change| {
                     // The job's own allocation can make room for its successor.
-                    let has_own = one.most.occupants().any(|occupant| occupant.job == self.row.key);
-                    let least = if has_own { &NodeUsage::default() } else { &*one.least };
-                    needs.may_depend_on_usage(demand, rules, one.node.tracked, least, &one.most)
+                    let has_alloc_of_job = change.most.occupants().any(|occupant| occupant.job == self.row.key);
+                    let least = if has_alloc_of_job { &NodeUsage::default() } else { &*change.least };
+                    needs.may_depend_on_usage(demand, rules, change.node.tracked, least, &change.most)
                 })
                 .peekable();
             crowded.peek().is_some()
-                && self.with_next_alloc(version, &group.name, |next| crowded.any(|one| next.is_affected_by(one)))
+                && self.with_next_alloc(version, &group.name, |next| crowded.any(|change| next.is_affected_by(change)))
                     == Some(true)
         })
     }
@@ -140,21 +149,24 @@ impl CheckedJob<'_> {
 }
 
 impl NextAlloc<'_, '_> {
+    /// Returns what would be held on the node when the next allocation is placed.
     fn usage_of<'n>(&self, node: CheckedNode<'n>) -> Cow<'n, NodeUsage> {
         match self.replaced.get(&node.row.id) {
             // The allocations of a node that is down are about to be marked as lost.
             _ if node.is_down() => Cow::Owned(NodeUsage::default()),
-            Some(replaced) => node.usage().without(node.tracked, |one| one.id == **replaced),
+            Some(replaced) => node.usage().without(node.tracked, |occupant| occupant.id == **replaced),
             None => Cow::Borrowed(node.usage()),
         }
     }
 
-    /// A missing row makes the result uncertain, but cannot refute an unmet need.
+    /// Compares the allocation with one node. An allocation that the evidence lacks could only add to the node's usage,
+    /// so it is not recorded as a gap.
     pub fn compare<'n>(&'n self, node: CheckedNode<'n>) -> NodeFit<'n> {
         let usage = node.cluster.state.as_far_as_known(|| self.usage_of(node));
         self.request.compare(node.tracked, &usage)
     }
 
+    /// Returns false for a node on which a system job already has its allocation.
     pub fn may_be_wanted_on(&self, node: CheckedNode<'_>) -> bool {
         !self.served.contains(&node.row.id)
     }
@@ -187,7 +199,8 @@ impl NextAlloc<'_, '_> {
         cluster.state.as_far_as_known(|| cluster.health.node_classes.sample(key, &cluster.health.nodes, &compare))
     }
 
-    /// Returns `None` if a node may fit, or if the evidence may lack a node.
+    /// Returns the nodes that come closest to fitting. It returns `None` if a node may fit, or if the evidence may lack
+    /// a node.
     pub fn nearest(&self, fits: &[NodeFit<'_>]) -> Option<NearestNodes> {
         if !self.job.cluster.state.has_all(TableName::Nodes) {
             return None;
@@ -205,8 +218,9 @@ impl NextAlloc<'_, '_> {
     /// Returns how many allocations of the group the node could hold, including those that it holds already.
     pub fn room_on(&self, node: CheckedNode<'_>) -> i64 {
         // An allocation that was told to stop only delays a placement.
-        let is_left_out =
-            |one: &Occupant| one.is_stopping || (one.job == self.job.row.key && *one.group == *self.group);
+        let is_left_out = |occupant: &Occupant| {
+            occupant.is_stopping || (occupant.job == self.job.row.key && *occupant.group == *self.group)
+        };
         self.request.room_on(node.tracked, || node.usage().without(node.tracked, is_left_out))
     }
 
@@ -232,13 +246,15 @@ impl NextAlloc<'_, '_> {
 /// The usage of a node without and with the allocations that an entry has placed or ended there.
 pub struct UsageChange<'e> {
     node: CheckedNode<'e>,
+    /// The usage without those allocations.
     least: Cow<'e, NodeUsage>,
+    /// The usage with all of them.
     most: NodeUsage,
 }
 
 impl<'e> UsageChange<'e> {
     pub fn new(node: CheckedNode<'e>, changed: &[Arc<Alloc>]) -> Self {
-        let least = node.usage().without(node.tracked, |one| changed.iter().any(|alloc| alloc.id == one.id));
+        let least = node.usage().without(node.tracked, |occupant| changed.iter().any(|alloc| alloc.id == occupant.id));
         let most = least.with(node.tracked, changed.iter().map(|alloc| node.cluster.occupant(alloc)));
         UsageChange { node, least, most }
     }

@@ -1,4 +1,7 @@
 //! Applies the graph of dependencies to the cluster: which providers count for a need, and since when they were down.
+//!
+//! A *provider* is a group of a job that offers a service or a CSI plugin, and a *need* is another job's use of that.
+//! An offer is *withdrawn* once the job is gone, or its current version no longer has it.
 
 use super::job::{CheckedAlloc, CheckedJob};
 use super::view::ClusterView;
@@ -15,6 +18,7 @@ fn is_in_datacenter(node: &TrackedNode, datacenter: &str) -> bool {
 }
 
 impl<'e> ClusterView<'e> {
+    /// Returns the providers of a need. If the need names a datacenter, only those that serve it count.
     pub fn providers(&self, need: &DependencyNeed) -> Vec<&'e Provider> {
         let mut providers = self.health.graph.providers(need);
         if let Some(datacenter) = &need.datacenter {
@@ -23,7 +27,7 @@ impl<'e> ClusterView<'e> {
         providers
     }
 
-    /// A job that has lost all its allocations counts wherever it could run.
+    /// Returns true if the provider has an allocation in this datacenter. One without any counts wherever it could run.
     fn serves_datacenter(&self, provider: &Provider, datacenter: &str) -> bool {
         let allocs = self.state.allocs_of(&provider.job).filter(|alloc| *alloc.task_group == provider.offer.group);
         let mut nodes: Vec<_> = allocs.filter_map(|alloc| self.health.nodes.get(&alloc.node_id)).collect();
@@ -57,9 +61,12 @@ impl<'e> ClusterView<'e> {
         }
         let job = CheckedJob::new(self, self.state.job(&provider.job)?);
         let downtime = job.tracked.allocs.group(&provider.offer.group).and_then(|group| group.downtime);
-        let idle_since =
-            downtime.filter(|own| own.until.is_none_or(|until| until.index >= at.index)).map(|own| own.from);
+        let idle_since = downtime
+            .filter(|downtime| downtime.until.is_none_or(|until| until.index >= at.index))
+            .map(|downtime| downtime.from);
         if let Some(stop) = self.job_removal(&provider.job) {
+            // If the replay did not see the stop, the downtime is only as old as the snapshot, and the stop dates it
+            // better.
             let is_seen = self.has_seen_all_since(stop.index);
             return if is_seen { idle_since } else { Some(stop.at()) };
         }
@@ -69,26 +76,37 @@ impl<'e> ClusterView<'e> {
 }
 
 impl<'e> CheckedJob<'e> {
-    /// Returns when the last allocation that could meet the need stopped doing so steadily, or `None` if one still does.
+    /// Returns when the last allocation that could meet the need stopped doing so steadily, or `None` if one still
+    /// does.
     fn out_of_service_since(&self, provider: &Provider, need: &DependencyNeed) -> Option<Mark> {
         let mut last: Option<Mark> = None;
         for alloc in self.allocs().filter(|alloc| *alloc.row.task_group == provider.offer.group) {
-            let node = self.cluster.health.nodes.get(&alloc.row.node_id);
-            let is_elsewhere =
-                need.datacenter.as_ref().zip(node).is_some_and(|(own, node)| !is_in_datacenter(node, own));
-            let since = match self.failing_since(alloc) {
-                _ if is_elsewhere => None,
-                Some(since) => Some(since),
-                None if alloc.tracked.phase == Some(AllocPhase::Working) => Some(
-                    self.missing_registrations(alloc).into_iter().find(|gap| gap.service == provider.offer.name)?.since,
-                ),
-                None if alloc.row.is_terminal() && self.is_replaced(alloc) && need.datacenter.is_none() => None,
-                None if alloc.row.is_terminal() => alloc.tracked.interrupted.or(alloc.tracked.stopped),
-                None if alloc.tracked.phase.is_some_and(AllocPhase::is_starting) => Some(alloc.tracked.idle_since()),
-                None => Some(alloc.tracked.interrupted.unwrap_or(self.cluster.by_now())),
+            let failing_since = self.failing_since(alloc);
+            if let Some(datacenter) = &need.datacenter
+                && let Some(node) = self.cluster.health.nodes.get(&alloc.row.node_id)
+                && !is_in_datacenter(node, datacenter)
+            {
+                continue;
+            }
+            let since = if let Some(since) = failing_since {
+                since
+            } else if alloc.tracked.phase == Some(AllocPhase::Working) {
+                // An allocation that works provides the service, unless it has lost its registration.
+                let mut missing = self.missing_registrations(alloc).into_iter();
+                missing.find(|registration| registration.service == provider.offer.name)?.since
+            } else if alloc.row.is_terminal() {
+                if self.is_replaced(alloc) && need.datacenter.is_none() {
+                    continue;
+                }
+                let Some(ended) = alloc.tracked.interrupted.or(alloc.tracked.stopped) else { continue };
+                ended
+            } else if alloc.tracked.phase.is_some_and(AllocPhase::is_starting) {
+                alloc.tracked.idle_since()
+            } else {
+                alloc.tracked.interrupted.unwrap_or(self.cluster.by_now())
             };
-            if since.is_some_and(|since| last.is_none_or(|last| since.is_after(last))) {
-                last = since;
+            if last.is_none_or(|last| since.is_after(last)) {
+                last = Some(since);
             }
         }
         last
@@ -96,8 +114,8 @@ impl<'e> CheckedJob<'e> {
 
     /// Returns the first of the failures from which a task that the allocation needs has not recovered.
     fn failing_since(&self, alloc: CheckedAlloc<'e>) -> Option<Mark> {
-        let mut own = self.failing_tasks().iter().filter(|failing| failing.alloc.row.id == alloc.row.id);
-        let essential = own.find(|failing| !self.needs().works_without(&alloc.row.task_group, &failing.task.name));
+        let mut failures = self.failing_tasks().iter().filter(|failing| failing.alloc.row.id == alloc.row.id);
+        let essential = failures.find(|failing| !self.needs().works_without(&alloc.row.task_group, &failing.task.name));
         essential.map(|failing| failing.run.first)
     }
 }

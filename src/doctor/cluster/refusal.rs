@@ -1,4 +1,7 @@
-//! What is in the way of a group that found no node, as the search for a cause needs it.
+//! Says what is in the way of a group that found no node, as the search for a cause needs it.
+//!
+//! There are two sources: the reasons that the scheduler wrote into its evaluation, and raftscope's own comparison of
+//! the group with each node (`placement.rs`).
 
 use super::job::CheckedJob;
 use crate::cluster::acts::placement::{Obstacle, UnplacedGroup, of_stored};
@@ -7,6 +10,7 @@ use crate::cluster::placement::need::{Hurdle, Lack, Need};
 use crate::cluster::placement::reason::NeedReason;
 use crate::fsm::row::Eval;
 
+/// A group for which the scheduler has found no node.
 pub struct RefusedGroup {
     pub name: String,
     /// What keeps the group from its nearest nodes. The first blocker matters most.
@@ -42,13 +46,14 @@ impl<'e> CheckedJob<'e> {
         state.eval(&unplaced.latest).or_else(|| state.eval(&unplaced.blocked)).map(|eval| &**eval)
     }
 
+    /// Returns the groups that an evaluation could not place, with the scheduler's reasons.
     pub fn groups_refused_by(&self, eval: &Eval) -> Vec<UnplacedGroup> {
         let mut groups = of_stored(eval.origin, self.cluster.stored);
         // An evaluation loses its reasons when it is tried again and its plans are rejected.
-        if groups.is_empty() {
-            groups.extend(
-                self.unplaced_group().map(|name| UnplacedGroup { name: name.to_owned(), obstacles: Vec::new() }),
-            );
+        if groups.is_empty()
+            && let Some(name) = self.unplaced_group()
+        {
+            groups.push(UnplacedGroup { name: name.to_owned(), obstacles: Vec::new() });
         }
         groups
     }
@@ -61,8 +66,9 @@ impl RefusedGroup {
         Some(RefusedGroup::of(job, groups.first()?))
     }
 
-    /// The scheduler's word that room was lacking stands, because it saw the nodes when the problem began. Its filters
-    /// count only if the comparison has no answer, because they include those of distant nodes.
+    /// Finds the blockers of a group. If the scheduler says that room was lacking, that counts, because it saw the
+    /// nodes when the problem began. Its other reasons count only if the comparison has no answer, because they include
+    /// the reasons of nodes that were far from fitting.
     pub fn of<'e>(job: &'e CheckedJob<'e>, group: &UnplacedGroup) -> Self {
         let mut blockers: Vec<_> = group.obstacles.iter().map(Blocker::quoted).collect();
         if group.lacks_room() {
@@ -72,7 +78,8 @@ impl RefusedGroup {
         {
             blockers = nearest.reasons().into_iter().map(Blocker::of).collect();
         } else {
-            // The scheduler applies its own rules only to the nodes that meet the job's constraints.
+            // The scheduler applies its own rules only to the nodes that meet the job's constraints, so the nodes that
+            // those rules refused came closer.
             blockers.sort_by_key(|blocker| match blocker {
                 Blocker::Distinct | Blocker::Claims(_) => 0,
                 Blocker::Constraint(_) | Blocker::Other => 2,
@@ -82,6 +89,7 @@ impl RefusedGroup {
         RefusedGroup { name: group.name.clone(), blockers }
     }
 
+    /// Returns the blocker that matters most.
     pub fn closest(&self) -> &Blocker {
         self.blockers.first().unwrap_or(&Blocker::Other)
     }
@@ -106,6 +114,7 @@ impl RefusedGroup {
 }
 
 impl Blocker {
+    /// Converts a reason from raftscope's own comparison.
     fn of(reason: &NeedReason) -> Self {
         match &reason.need {
             Need::Resource { name, .. } => Blocker::Resource(*name),
@@ -124,8 +133,8 @@ impl Blocker {
         }
     }
 
-    /// Evaluations list the scheduler's own rules among the job's constraints. Only the start of such a text counts,
-    /// because the rest has the user's names.
+    /// Converts a reason of the scheduler. Evaluations list the scheduler's own rules among the job's constraints. Only
+    /// the start of such a text counts, because the rest has the user's names.
     pub fn quoted(obstacle: &Obstacle) -> Self {
         match obstacle {
             Obstacle::Exhausted { resource, .. } => {

@@ -25,7 +25,7 @@ impl<'e> CheckedJob<'e> {
         let ids = self.cluster.tracker.registrations.get(&self.row.key).into_iter().flat_map(|allocs| allocs.keys());
         let allocs = ids.filter_map(|id| self.cluster.alloc(id));
         let mut missing: Vec<_> = allocs.flat_map(|alloc| self.missing_registrations(alloc)).collect();
-        missing.sort_by_key(|one| one.since.index);
+        missing.sort_by_key(|registration| registration.since.index);
         missing
     }
 
@@ -38,6 +38,7 @@ impl<'e> CheckedJob<'e> {
         absent.into_iter().flatten().filter_map(|absent| self.as_missing(alloc, absent)).collect()
     }
 
+    /// Returns `None` while the absence of the registration is normal, as during a start, a stop or a lost contact.
     fn as_missing(&self, alloc: CheckedAlloc<'e>, absent: &'e AbsentService) -> Option<MissingRegistration<'e>> {
         let cluster = self.cluster;
         let started = self.start_of_service(alloc, &absent.service)?;
@@ -46,7 +47,7 @@ impl<'e> CheckedJob<'e> {
         }
         let node = cluster.state.as_far_as_known(|| cluster.node(&alloc.row.node_id));
         if node.is_some_and(|node| node.is_down()) {
-            // The return of the node need not touch the job, so it is examined again from time to time.
+            // The return of the node need not touch the job. This call has the job examined again after that delay.
             cluster.has_passed(REPORT_DELAY, cluster.now);
             return None;
         }
@@ -91,12 +92,9 @@ impl<'e> CheckedJob<'e> {
         let offer =
             offers.iter().find(|offer| offer.is_nomad_service() && offer.group == group && offer.name == service)?;
         if let Some(task) = &offer.task {
-            return alloc
-                .tracked
-                .updated
-                .into_iter()
-                .chain([alloc.task(task)?.running_since?])
-                .max_by_key(|at| at.time);
+            // An update in place registers the service anew.
+            let started = alloc.task(task)?.running_since?;
+            return alloc.tracked.updated.into_iter().chain([started]).max_by_key(|at| at.time);
         }
         let needs = self.needs();
         let needs = needs.group(group)?;

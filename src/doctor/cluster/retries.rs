@@ -44,7 +44,7 @@ pub(crate) enum NoRetry {
 /// What Nomad will do about several failed tasks of one job.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct RetryOutlook {
-    /// The foremost reason for which Nomad has given up something.
+    /// The foremost reason for which Nomad has given up something, in the order of the variants of [`NoRetry`].
     pub given_up: Option<NoRetry>,
     /// Nomad tries at least one of the tasks again.
     pub goes_on: bool,
@@ -73,6 +73,7 @@ impl RetryOutlook {
 }
 
 impl<'e> CheckedJob<'e> {
+    /// Returns whether and when Nomad makes its next attempt to run a failed task.
     pub fn retry(&self, failing: FailingTask<'e>) -> Retry {
         let cluster = self.cluster;
         let alloc = failing.alloc;
@@ -90,6 +91,7 @@ impl<'e> CheckedJob<'e> {
             return if is_superseded { Retry::Soon } else { Retry::Never(reason) };
         }
         let Some(due @ Mark { time: Some(time), .. }) = self.due(failing) else { return Retry::Soon };
+        // If the scheduler may be paused, the due time of a replacement says nothing.
         let may_be_held = alloc.row.is_terminal() && cluster.may_be_paused();
         if due.is_within(LONG_RETRY_DELAY, failing.run.latest) || cluster.has_come(due) || may_be_held {
             Retry::Soon
@@ -113,7 +115,8 @@ impl<'e> CheckedJob<'e> {
         matches!(self.reason_not_to_replace(alloc), None | Some(NoRetry::DeploymentPaused | NoRetry::SchedulerPaused))
     }
 
-    /// Returns `None` for an allocation that is still live, because its client restarts its tasks.
+    /// Returns why the scheduler does not replace an allocation that has ended. It returns `None` if it does, and for
+    /// an allocation that is still live, because its client restarts its tasks.
     fn reason_not_to_replace(&self, alloc: CheckedAlloc<'e>) -> Option<NoRetry> {
         if !alloc.row.is_terminal() {
             return None;
@@ -125,7 +128,7 @@ impl<'e> CheckedJob<'e> {
                 NoRetry::SysbatchJob
             });
         }
-        let deployment = self.cluster.state.deployment(&alloc.row.deployment_id).map(|own| own.status());
+        let deployment = self.cluster.state.deployment(&alloc.row.deployment_id).map(|row| row.status());
         match (deployment, self.spent_reschedules(alloc)) {
             (Some(DeploymentStatus::Failed), _) => Some(NoRetry::DeploymentFailed),
             (_, Some(0)) => Some(NoRetry::ReschedulesForbidden),
@@ -139,7 +142,8 @@ impl<'e> CheckedJob<'e> {
         }
     }
 
-    /// A failed deployment holds the scheduler back only while it exists. After that, any evaluation makes it go on.
+    /// Returns true if the job has an evaluation that will go on with the version of a failed deployment. Such a
+    /// deployment holds the scheduler back only until garbage collection removes it.
     pub fn resumes_collected_deployment(&self) -> bool {
         self.unfinished_evals().next().is_some()
     }
@@ -153,24 +157,23 @@ impl<'e> CheckedJob<'e> {
             && self.current_deployment().is_none()
     }
 
+    /// Returns when the client restarts the task, or when the scheduler looks at its allocation again.
     fn due(&self, FailingTask { alloc, task, .. }: FailingTask<'e>) -> Option<Mark> {
-        match task.pending {
-            Some(TaskWait::Restart { due, .. }) if !alloc.row.is_terminal() => {
-                Some(Mark::at(self.cluster.now.index, due))
-            }
-            _ => {
-                let followup = self.cluster.state.eval(&alloc.row.followup_eval);
-                if let Some(followup) = followup.filter(|eval| eval.status() == EvalStatus::Pending) {
-                    return self.cluster.delay_of(followup);
-                }
-                if !alloc.row.is_terminal() || !self.is_in_collected_deployment(alloc) {
-                    return None;
-                }
-                let delays =
-                    self.pending_evals().map(|eval| self.cluster.delay_of(eval)).collect::<Option<Vec<_>>>()?;
-                delays.into_iter().min_by_key(|due| due.time)
-            }
+        if let Some(TaskWait::Restart { due, .. }) = task.pending
+            && !alloc.row.is_terminal()
+        {
+            return Some(Mark::at(self.cluster.now.index, due));
         }
+        let followup = self.cluster.state.eval(&alloc.row.followup_eval);
+        if let Some(followup) = followup.filter(|eval| eval.status() == EvalStatus::Pending) {
+            return self.cluster.delay_of(followup);
+        }
+        if !alloc.row.is_terminal() || !self.is_in_collected_deployment(alloc) {
+            return None;
+        }
+        // Any evaluation of the job replaces this allocation, so the first counts. One without a delay is due at once.
+        let delays = self.pending_evals().map(|eval| self.cluster.delay_of(eval)).collect::<Option<Vec<_>>>()?;
+        delays.into_iter().min_by_key(|due| due.time)
     }
 
     /// Returns true if the allocation's deployment fails before `due`, and that prevents the attempt. A client goes on
@@ -178,10 +181,11 @@ impl<'e> CheckedJob<'e> {
     pub fn is_given_up_by(&self, due: Mark, alloc: CheckedAlloc<'e>) -> bool {
         let Some(deployment) = self.cluster.state.deployment(&alloc.row.deployment_id) else { return false };
         let name = &alloc.row.task_group;
-        let group = deployment.groups.iter().find(|(own, _)| own == name);
+        let group = deployment.groups.iter().find(|(group_name, _)| group_name == name);
         let deadline = group.and_then(|(_, group)| Mark::of_go_time(due.index, group.require_progress_by?).time);
-        let reverts =
-            || self.cluster.stored.settings(self.row.origin, name).is_some_and(|own| own.reverts_automatically());
+        let reverts = || {
+            self.cluster.stored.settings(self.row.origin, name).is_some_and(|settings| settings.reverts_automatically())
+        };
         deployment.status() == DeploymentStatus::Running
             && alloc.is_healthy() != Some(true)
             && deadline.zip(due.time).is_some_and(|(deadline, due)| deadline < due)
@@ -209,6 +213,9 @@ impl<'e> CheckedJob<'e> {
     /// Returns when the scheduler replaced the failed allocations that came before this one.
     pub fn reschedule_times(&self, alloc: CheckedAlloc<'_>) -> Vec<Mark> {
         let reschedules = self.cluster.stored.reschedules(alloc.row.origin);
-        reschedules.iter().map(|own| Mark::at(alloc.row.indexes.create, own.replaced).as_upper_bound()).collect()
+        reschedules
+            .iter()
+            .map(|reschedule| Mark::at(alloc.row.indexes.create, reschedule.replaced).as_upper_bound())
+            .collect()
     }
 }

@@ -1,4 +1,6 @@
 //! Counts the room on a node as the scheduler does. Checks, causes and repairs all take their figures from here.
+//!
+//! The *usage* of a node is what its allocations hold. Each of those allocations is an *occupant*.
 
 use std::borrow::Cow;
 use std::rc::Rc;
@@ -25,17 +27,19 @@ impl ClusterView<'_> {
 }
 
 impl<'e> CheckedNode<'e> {
-    /// Leaves out the stopping allocations whose room a plan has given to others, so that no room is held twice.
+    /// Returns the usage without the stopping allocations whose room a plan has given to others, so that no room is
+    /// held twice.
     pub fn settled_usage(self) -> Cow<'e, NodeUsage> {
         let state = self.cluster.state.untraced();
         let has_given_way = |alloc: &Alloc| {
             !alloc.preempted_by.is_empty() || state.alloc(&alloc.next).is_some_and(|next| next.node_id == alloc.node_id)
         };
-        self.usage()
-            .without(self.tracked, |one| one.is_stopping && state.alloc(&one.id).is_some_and(|own| has_given_way(own)))
+        self.usage().without(self.tracked, |occupant| {
+            occupant.is_stopping && state.alloc(&occupant.id).is_some_and(|alloc| has_given_way(alloc))
+        })
     }
 
-    /// The scheduler counts every allocation until its client reports that it has ended.
+    /// Returns what the node's allocations hold. The scheduler counts each until its client reports that it has ended.
     pub fn usage(self) -> &'e NodeUsage {
         let cluster = self.cluster;
         cluster.state.depend_on(TableName::Allocs);

@@ -1,4 +1,7 @@
-//! The CSI volumes and plugins that a job needs, and whether they can be used.
+//! Finds the CSI volumes and plugins that a job needs, and says whether they can be used.
+//!
+//! A plugin has two *parts*, its controller and its node plugin. The *holder* of a claim on a volume is the allocation
+//! that took it. After the holder has ended, Nomad releases the claim in several steps.
 
 use std::collections::BTreeSet;
 
@@ -15,15 +18,16 @@ use crate::fsm::id::Id;
 use crate::fsm::table::{RowKey, TableName, global};
 use crate::types::JobKey;
 
-/// A release that succeeds takes up to four entries.
+/// A claim is stuck after this many entries that try to release it. A release that succeeds takes up to four.
 const STUCK_AFTER_RELEASES: usize = 10;
 
 /// What keeps a group from using a volume.
 pub struct StorageFault {
     /// The table of volumes, or that of plugins.
     pub table: TableName,
+    /// The key of the volume or the plugin.
     pub key: RowKey,
-    /// It has lasted long enough to be an error of the volume or the plugin.
+    /// The fault has lasted long enough to be an error of the volume or the plugin.
     pub is_lasting: bool,
 }
 
@@ -50,9 +54,14 @@ impl<'e> ClusterView<'e> {
 
     /// Returns the jobs whose current versions have this part of a plugin, even if they are stopped.
     pub fn jobs_providing(&self, part: JobDependency) -> BTreeSet<&'e JobKey> {
-        self.providers(&part.into()).into_iter().filter(|one| one.withdrawn.is_none()).map(|one| &one.job).collect()
+        self.providers(&part.into())
+            .into_iter()
+            .filter(|provider| provider.withdrawn.is_none())
+            .map(|provider| &provider.job)
+            .collect()
     }
 
+    /// Returns true if the holder of a claim has ended, and the release has taken too many attempts or too long.
     pub fn is_stuck(&self, claim: &TrackedClaim) -> bool {
         claim.ended.is_some_and(|ended| claim.releases >= STUCK_AFTER_RELEASES || self.has_lasted(WARN_AFTER, ended))
     }
@@ -64,9 +73,11 @@ impl<'e> ClusterView<'e> {
         }
         let value = self.stored.value(self.state.row(TableName::CsiVolumes, volume)?.origin);
         let releases: VolumeReleases<'_> = value.read();
-        releases.claims.0.iter().find(|(id, _)| Id::new(id) == *holder)?.1.state.map(ClaimState::of)
+        let (_, release) = releases.claims.0.iter().find(|(id, _)| Id::new(id) == *holder)?;
+        release.state.map(ClaimState::of)
     }
 
+    /// Returns the claims of ended allocations that keep others from the volume, and the outage of its plugin.
     fn faults_of_volume(&self, key: RowKey) -> Vec<StorageFault> {
         let Some(volume) = self.csi_volume(&key) else { return Vec::new() };
         let storage = &self.tracker.storage;
@@ -92,6 +103,7 @@ impl<'e> ClusterView<'e> {
 impl CheckedJob<'_> {
     /// Returns the worst fault in the storage of a group that has nothing working, and has not got past its mounts.
     pub fn storage_fault(&self) -> Option<StorageFault> {
+        // Most clusters have no CSI volume at all.
         self.cluster.state.untraced().rows(TableName::CsiVolumes).next()?;
         let mut faults = Vec::new();
         for group in self.row.groups.iter().filter(|group| group.count > 0 && self.counts(&group.name).running == 0) {

@@ -1,4 +1,5 @@
-//! What the checks look at, and when.
+//! Lists the *targets* of the checks: all of them after a snapshot, and after an entry only those that it can have
+//! affected.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,6 +16,7 @@ use crate::fsm::table::{RowKey, TableName};
 use crate::replay::Replayed;
 use crate::types::JobKey;
 
+/// An object that the checks examine.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) enum CheckTarget {
     Scheduler,
@@ -22,8 +24,9 @@ pub(crate) enum CheckTarget {
     Job(JobKey),
     /// A row of one of the [`TABLES`].
     Row(TableName, RowKey),
-    /// By its accessor.
+    /// An ACL token, by its accessor.
     Token(Arc<str>),
+    /// The raft cluster: its voters and its elections.
     Servers,
 }
 
@@ -41,7 +44,8 @@ fn rows(table: TableName, state: &State) -> impl Iterator<Item = CheckTarget> {
     state.rows(table).map(move |(key, _)| CheckTarget::Row(table, key.clone()))
 }
 
-/// The oldest job or node first, so that a problem that several share begins with the first of them.
+/// Returns every target. The oldest job or node is first, so that a problem that several share begins with the first of
+/// them. Jobs that the state no longer has are included if they can still have a problem.
 pub(crate) fn all(state: &State, tracker: &Tracker) -> Vec<CheckTarget> {
     let jobs = state.jobs().map(|job| (job.indexes.create, CheckTarget::Job(job.key.clone())));
     let nodes = state.nodes().map(|node| (node.indexes.create, CheckTarget::Node(node.id.clone())));
@@ -61,21 +65,23 @@ pub(crate) fn all(state: &State, tracker: &Tracker) -> Vec<CheckTarget> {
         .collect()
 }
 
-/// Returns the parents that gained or lost a run under way. A dispatch changes no diagnosis, but it changes that number.
+/// Returns the parents that gained or lost a run under way. A dispatch changes no diagnosis, but it changes that
+/// number.
 pub(crate) fn parents_of_changed_runs(entry: &Replayed<'_>) -> BTreeSet<JobKey> {
     let parents = entry.net.jobs.iter().map(|row| [row.before, row.after].map(parent_while_live));
     parents.filter(|[before, after]| before != after).flatten().flatten().collect()
 }
 
-/// Those whose diagnosis an entry can have changed; a job once for each of its rows.
+/// Returns the targets whose diagnosis an entry can have changed. A job is listed once for each of its changed rows.
 pub(crate) fn touched(entry: &Replayed<'_>, tracker: &mut Tracker) -> Vec<CheckTarget> {
     let Replayed { net, state, .. } = entry;
     let mut targets = std::mem::take(&mut tracker.touched);
-    for node in targets
+    // The host volumes of a node share its fate.
+    let nodes: Vec<_> = targets
         .iter()
         .filter_map(|target| if let CheckTarget::Node(id) = target { Some(id.clone()) } else { None })
-        .collect::<Vec<_>>()
-    {
+        .collect();
+    for node in nodes {
         let volumes = state
             .rows(TableName::HostVolumes)
             .filter(|(_, row)| row.host_volume().is_some_and(|volume| volume.node_id == node));
@@ -83,28 +89,43 @@ pub(crate) fn touched(entry: &Replayed<'_>, tracker: &mut Tracker) -> Vec<CheckT
     }
     for row in &net.jobs {
         targets.push(CheckTarget::Job(row.key.clone()));
-        let launched_or_ended =
-            row.after.or(row.before).filter(|job| !job.dispatched || job.status() == JobStatus::Dead);
-        targets.extend(launched_or_ended.and_then(|job| job.parent()).map(CheckTarget::Job));
+        // A parent is affected by any change of a periodic run, but only by the end of a dispatched one.
+        if let Some(job) = row.after.or(row.before)
+            && (!job.dispatched || job.status() == JobStatus::Dead)
+            && let Some(parent) = job.parent()
+        {
+            targets.push(CheckTarget::Job(parent));
+        }
     }
     for row in &net.allocs {
         let Some(alloc) = row.after.or(row.before) else { continue };
         targets.push(CheckTarget::Job(alloc.job_key.clone()));
-        let schedule = state.job(&alloc.job_key).filter(|job| !job.dispatched).and_then(|job| job.parent());
-        targets.extend(schedule.filter(|key| tracker.health.job(key).runs().failing.is_some()).map(CheckTarget::Job));
+        // A periodic job whose runs fail is affected by each allocation of a run.
+        if let Some(run) = state.job(&alloc.job_key).filter(|job| !job.dispatched)
+            && let Some(parent) = run.parent()
+            && tracker.health.job(&parent).runs().failing.is_some()
+        {
+            targets.push(CheckTarget::Job(parent));
+        }
+        // The registrations of an allocation become stale when it ends.
         if row.after.is_none() || [row.before, row.after].iter().flatten().any(|alloc| alloc.is_client_terminal()) {
             let services = state.services_of(row.key);
             targets.extend(services.map(|key| CheckTarget::Row(TableName::ServiceRegistrations, key.clone())));
         }
     }
-    targets
-        .extend(net.evals.iter().filter_map(|row| row.after.or(row.before)).map(|e| CheckTarget::Job(e.job.clone())));
-    targets.extend(net.evals.first().map(|_| CheckTarget::Scheduler));
+    let evals = net.evals.iter().filter_map(|row| row.after.or(row.before));
+    targets.extend(evals.map(|eval| CheckTarget::Job(eval.job.clone())));
+    if !net.evals.is_empty() {
+        targets.push(CheckTarget::Scheduler);
+    }
     let deployments = net.deployments.iter().filter_map(|row| row.after.or(row.before));
     targets.extend(deployments.map(|deployment| CheckTarget::Job(deployment.job.clone())));
     for change in &entry.step.changes {
         let RowChange::Row { table, key, .. } = change else { continue };
-        targets.extend(TABLES.contains(table).then(|| CheckTarget::Row(*table, key.clone())));
+        if TABLES.contains(table) {
+            targets.push(CheckTarget::Row(*table, key.clone()));
+        }
+        // A change in each of these tables also affects rows of another.
         match table {
             TableName::RootKeys => targets.extend(rows(TableName::Variables, state)),
             TableName::HostVolumes => targets.extend(rows(TableName::TaskGroupHostVolumeClaims, state)),

@@ -1,4 +1,4 @@
-//! The versions of a job that changed what bears on a symptom. A later scaling, or a change to another group, does not.
+//! Reads the versions of a job that Nomad still keeps, each with the act that made it.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -19,6 +19,7 @@ use crate::fsm::state::fold;
 use crate::rows::Row;
 use crate::types::{Index, JobKey};
 
+/// The versions of one job.
 pub type VersionHistory<'e> = JobHistory<'e, &'e ClusterView<'e>>;
 
 /// One version of a job, and the act that made it.
@@ -35,7 +36,8 @@ impl<'e> VersionHistory<'e> {
         JobHistory::new(job, cluster.state.versions(&fold(job)), cluster)
     }
 
-    /// The versions up to an entry that changed a field of this class in a group, the newest first. The registration is one.
+    /// Returns the versions up to the entry `by` that changed a field of this class in a group, the newest first. The
+    /// job's registration is one of them. A version counts as stable if a later one that changed no such field was.
     pub fn changes<'v>(&'v self, group: &'v str, class: FieldClass, by: Index) -> impl Iterator<Item = JobVersion<'v>> {
         let history: &'v VersionHistory<'v> = self;
         let mut was_stable = false;
@@ -55,13 +57,16 @@ impl<'v> JobVersion<'v> {
         self.rows
     }
 
+    /// Returns the request that made this version, if the log has it.
     pub fn request(self) -> Option<&'v RecentAct> {
         self.cluster().health.acts.at(&ActTarget::Job(self.job().key.clone()), self.job().job_modify_index)
     }
 
     pub fn at(self) -> Mark {
-        let stored = || Mark::at(self.job().job_modify_index, self.time().unwrap_or(0));
-        self.request().map_or_else(stored, |act| act.at)
+        match self.request() {
+            Some(act) => act.at,
+            None => Mark::at(self.job().job_modify_index, self.time().unwrap_or(0)),
+        }
     }
 
     pub fn sender(self) -> Option<Sender> {
@@ -91,6 +96,7 @@ impl<'v> JobVersion<'v> {
         deployments.find_map(|deployment| rollback_target(deployment))
     }
 
+    /// Returns the act that made this version: a registration, a revert, a scaling or an update.
     pub fn act(self) -> KnownAct {
         let changes = self.changes(self.cluster().stored.secret_values).unwrap_or_default();
         let is_scaling = !changes.is_empty() && changes.iter().all(|change| matches!(change, JobChange::Count { .. }));

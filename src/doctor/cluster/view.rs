@@ -1,4 +1,6 @@
-//! The cluster at one moment, as the checks see it.
+//! The cluster at one moment, as the checks see it: the state, and what the tracker remembers of the entries before.
+//!
+//! A [`Mark`] is an entry with its time. With `or_earlier`, it is only an upper bound, as for most facts of a snapshot.
 
 use std::cell::{Cell, RefCell};
 
@@ -34,18 +36,22 @@ pub(crate) enum ChangeSource {
 }
 
 pub(crate) struct ClusterView<'e> {
+    /// The state. It records each lookup that depends on rows which the evidence may lack.
     pub state: KnownState<'e>,
     pub health: &'e HealthRecord,
     pub tracker: &'e Tracker,
+    /// Reads the fields that the rows of the state leave out.
     pub stored: &'e StoredValues<'e>,
     pub senders: &'e Senders<'e>,
     pub now: Mark,
     pub change_source: ChangeSource,
+    /// The earliest time at which a wait that a check has asked about runs out. The target is examined again then.
     pub recheck: Cell<Option<Timestamp>>,
     /// The jobs that the search for a cause is passing through, each of which needs the next.
     pub chain: RefCell<Vec<JobKey>>,
 }
 
+/// A node's row in the state, together with what the record of health has on it.
 #[derive(Clone, Copy)]
 pub(crate) struct CheckedNode<'e> {
     pub cluster: &'e ClusterView<'e>,
@@ -87,7 +93,8 @@ impl<'e> ClusterView<'e> {
         }
     }
 
-    /// Whether the log's time is `time` past the mark. If it is not yet, the target is examined again when it is.
+    /// Returns true if the log's time is `time` past the mark. If it is not yet, the target is examined again when it
+    /// is.
     pub fn has_passed(&self, time: SignedDuration, mark: Mark) -> bool {
         let Some(due) = mark.time.and_then(|start| start.checked_add(time).ok()) else { return false };
         let has_passed = self.now.time.is_some_and(|now| now >= due);
@@ -97,12 +104,12 @@ impl<'e> ClusterView<'e> {
         has_passed
     }
 
-    /// Whether the log's time has reached the mark. If it has not, the target is examined again when it does.
+    /// Returns true if the log's time has reached the mark. If it has not, the target is examined again when it does.
     pub fn has_come(&self, mark: Mark) -> bool {
         self.has_passed(SignedDuration::ZERO, mark)
     }
 
-    /// Whether a state has lasted for `time`. If a snapshot shows the state but not its start, it may have.
+    /// Returns true if a state has lasted for `time`, or may have, because a snapshot shows it without its start.
     pub fn has_lasted(&self, time: SignedDuration, since: Mark) -> bool {
         since == self.health.replayed_from.as_upper_bound() || self.has_passed(time, since)
     }
@@ -112,7 +119,8 @@ impl<'e> ClusterView<'e> {
         entry > self.health.replayed_from.index
     }
 
-    /// When a problem that is new to the doctor began: now, or in a snapshot, by the last change of its row.
+    /// Returns when a problem that is new to the doctor began. That is now, or in a snapshot, no later than the last
+    /// change of its row, which `changed` and `nanos` give.
     pub fn onset(&self, changed: Index, nanos: i64) -> Mark {
         match self.change_source {
             ChangeSource::Snapshot => Mark::at(changed, nanos).as_upper_bound(),
@@ -120,7 +128,7 @@ impl<'e> ClusterView<'e> {
         }
     }
 
-    /// The same where no row shows when.
+    /// Returns the current moment, as an upper bound if a snapshot has brought the state.
     pub fn by_now(&self) -> Mark {
         Mark { or_earlier: self.change_source == ChangeSource::Snapshot, ..self.now }
     }
@@ -129,13 +137,14 @@ impl<'e> ClusterView<'e> {
         Mark::at(eval.indexes.create, self.stored.value(eval.origin).read::<EvalDetails<'_>>().create_time)
     }
 
-    /// The time before which the scheduler leaves a delayed evaluation alone.
+    /// Returns the time before which the scheduler leaves an evaluation alone, or `None` if it is not delayed.
     pub fn delay_of(&self, eval: &Eval) -> Option<Mark> {
         let until = self.stored.value(eval.origin).read::<EvalDetails<'_>>().wait_until;
-        Some(Mark::of_go_time(self.now.index, until)).filter(|until| until.time.is_some())
+        let until = Mark::of_go_time(self.now.index, until);
+        until.time.is_some().then_some(until)
     }
 
-    /// The request that gave a deployment its status.
+    /// Returns the request that gave a deployment its status, or else an act without a sender at its last change.
     pub fn status_change(&self, deployment: &Deployment) -> RecentAct {
         let logged = self.health.acts.on(&ActTarget::Deployment(deployment.id.clone())).last().cloned();
         let at = self.onset(deployment.indexes.modify, deployment.modify_time);
@@ -198,18 +207,21 @@ impl<'e> ClusterView<'e> {
         !self.state.has_all(TableName::SchedulerConfig) && self.tracker.scheduler.pending_evals > 0
     }
 
-    /// When the client of an allocation was last back after its node had been down or disconnected.
+    /// Returns when the client of an allocation was last back after its node had been down or disconnected.
     pub fn contact_regained(&self, alloc: &Alloc) -> Option<Mark> {
         self.health.nodes.get(&alloc.node_id)?.contact_regained
     }
 
-    /// The name of a node that may be gone; its short ID if no act has the name.
+    /// Returns the name of a node that may be gone, or its short ID if the name is unknown.
     pub fn former_name(&self, id: &Id) -> String {
-        let purge = || self.health.acts.deletion(&ActTarget::Node(id.clone()))?.node_name();
-        self.health.nodes.get(id).map(|node| &*node.name).or_else(purge).map_or_else(|| short(id), str::to_owned)
+        if let Some(node) = self.health.nodes.get(id) {
+            return node.name.clone();
+        }
+        let purge = self.health.acts.deletion(&ActTarget::Node(id.clone()));
+        purge.and_then(RecentAct::node_name).map_or_else(|| short(id), str::to_owned)
     }
 
-    /// The name of the allocation's node, which may be gone.
+    /// Returns the name of the allocation's node, which may be gone.
     pub fn host_of(&self, alloc: &Alloc) -> String {
         let name = match self.health.nodes.get(&alloc.node_id) {
             Some(node) => node.name.clone(),

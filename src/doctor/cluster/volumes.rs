@@ -13,7 +13,8 @@ use crate::entry::body::equipment::VolumeTerms;
 use crate::fsm::row::Alloc;
 use crate::fsm::table::{RowKey, TableName, TableRow, global};
 
-/// `staying` are the allocations of the group that are not about to be replaced.
+/// Returns the CSI volumes, the dynamic host volumes and the sticky claims that can matter to a group. `staying` are
+/// the allocations of the group that are not about to be replaced.
 pub(super) fn known_to<'e>(job: &CheckedJob<'e>, needs: &GroupNeeds, staying: &[&Alloc]) -> KnownVolumes<'e> {
     let state = job.cluster.state.untraced();
     let mut volumes = KnownVolumes::default();
@@ -36,7 +37,8 @@ pub(super) fn known_to<'e>(job: &CheckedJob<'e>, needs: &GroupNeeds, staying: &[
     volumes
 }
 
-/// Chooses the missing allocation to compare: the first whose `per_alloc` volume exists nowhere, or else the first.
+/// Returns the number of the missing allocation to compare with the nodes. That is the first whose `per_alloc` volume
+/// exists nowhere, or else the first.
 pub(super) fn deciding_number(job: &CheckedJob<'_>, needs: &GroupNeeds, mut missing: impl Iterator<Item = i64>) -> i64 {
     let first = missing.next().unwrap_or(0);
     if !needs.host_volumes.iter().chain(&needs.csi_volumes).any(|need| need.is_per_alloc) {
@@ -55,6 +57,7 @@ pub(super) fn deciding_number(job: &CheckedJob<'_>, needs: &GroupNeeds, mut miss
     [first].into_iter().chain(missing).find(lacks_volume).unwrap_or(first)
 }
 
+/// Returns the facts of a CSI volume. Its plugin, topologies and writers are looked up only if the group asks for it.
 fn csi_volume<'e>(
     job: &CheckedJob<'e>,
     needs: &GroupNeeds,
@@ -68,18 +71,19 @@ fn csi_volume<'e>(
         return Some(facts);
     }
     facts.plugin =
-        cluster.state.untraced().row(TableName::CsiPlugins, &global(&row.plugin_id)).and_then(|own| own.plugin());
+        cluster.state.untraced().row(TableName::CsiPlugins, &global(&row.plugin_id)).and_then(|plugin| plugin.plugin());
     facts.topologies =
         cluster.stored.value(stored.origin).read::<VolumeTerms<'_>>().topologies.iter().map(Topology::of).collect();
     for (id, claim) in cluster.tracker.storage.claims(key) {
-        let is_own = cluster.state.untraced().alloc(id).is_some_and(|alloc| alloc.job_key == job.row.key);
-        if row.write_allocs.contains(id) && !is_own {
+        let is_of_job = cluster.state.untraced().alloc(id).is_some_and(|alloc| alloc.job_key == job.row.key);
+        if row.write_allocs.contains(id) && !is_of_job {
             facts.other_writers.push(claim.holder(id, cluster).to_string());
         }
     }
     Some(facts)
 }
 
+/// Returns the facts of a dynamic host volume, or `None` if the group does not ask for it.
 fn dynamic_volume<'e>(
     cluster: &ClusterView<'e>,
     needs: &GroupNeeds,
@@ -99,7 +103,10 @@ fn dynamic_volume<'e>(
         key,
         row,
         capabilities: capabilities
-            .map(|own| VolumeModes { access: own.access_mode.into(), attachment: own.attachment_mode.into() })
+            .map(|capability| VolumeModes {
+                access: capability.access_mode.into(),
+                attachment: capability.attachment_mode.into(),
+            })
             .collect(),
         users: users.collect(),
         is_used_by_group: staying.iter().any(|alloc| alloc.node_id == row.node_id),
@@ -107,7 +114,7 @@ fn dynamic_volume<'e>(
 }
 
 impl ClusterView<'_> {
-    /// The allocation as a holder of this host volume, if it asks for the volume.
+    /// Describes the allocation as a holder of this host volume, or returns `None` if it does not ask for the volume.
     pub(in crate::doctor) fn host_volume_holder(&self, alloc: &Alloc, volume: &str) -> Option<VolumeHolder> {
         let group = alloc.job.as_ref()?.groups.iter().find(|group| group.name == alloc.task_group)?;
         group.host_volumes.iter().find(|request| *request.source == *volume)?;

@@ -25,8 +25,10 @@ pub static NAMES: LazyLock<Option<Regex>> = LazyLock::new(|| {
     Regex::new(&alternatives.join("|")).ok()
 });
 
+/// This is how a template's error names a Nomad variable.
 pub const VARIABLE_CALL: &str = "nomad.var.block(…)";
 
+/// These phrases say that one thing is missing or forbidden, whatever the step.
 pub const REFUSALS: &[&str] = &[
     "not found",
     "not be found",

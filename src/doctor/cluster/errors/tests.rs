@@ -1,3 +1,5 @@
+//! Tests the parser with real error messages.
+
 use serde_json::json;
 
 use super::*;

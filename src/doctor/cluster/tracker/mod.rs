@@ -1,4 +1,5 @@
-//! What the checks need beside the state and the record of health: elections, voters, claims, tokens and settings.
+//! Keeps what the checks need to remember from one entry to the next: the record of each job's health, and elections,
+//! voters, claims, tokens and settings. A ledger stores the tracker in its checkpoints.
 //!
 //! Requests fill the tracker, so entries that are older than every snapshot count too. A snapshot adds what is missing.
 
@@ -44,8 +45,10 @@ use voters::TrackedVoters;
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Tracker {
     pub health: HealthRecord,
+    /// Finds the series of similar acts by one sender, such as a wave of drains.
     pub operations: OperationFinder,
     pub policies: TrackedPolicies,
+    /// The services that running allocations should have registered, and have not.
     #[serde(with = "crate::cluster::acts::pairs")]
     pub registrations: TrackedRegistrations,
     /// When each registration was made whose allocation had already ended. The rows have no times.
@@ -55,6 +58,7 @@ pub(crate) struct Tracker {
     pub storage: TrackedStorage,
     pub tokens: TrackedTokens,
     pub voters: TrackedVoters,
+    /// The latest series of elections that followed each other closely.
     pub elections: Option<EventSeries>,
     /// The elections of the last hour.
     pub recent_elections: Vec<Mark>,
@@ -67,7 +71,7 @@ pub(crate) struct Tracker {
     pub restored: Option<Mark>,
     /// The nodes that the cluster did not have before that restore.
     pub restored_nodes: HashSet<Id>,
-    /// The last entry that gave up a node with a provider of a service.
+    /// The last entry that gave up a node on which a job provided a service or a plugin.
     pub provider_lost: Option<Mark>,
     /// What the current entry affects, apart from the owners of its rows.
     #[serde(skip)]
@@ -84,7 +88,8 @@ impl Tracker {
         self.touched.clear();
     }
 
-    /// What came before a gap or a restore says nothing of the time after it, apart from tokens and voters.
+    /// Forgets everything but the tokens and the voters, unless `index` is the last entry that the tracker has seen.
+    /// What came before a gap or a restore says nothing of the time after it.
     fn start_over_unless_at(&mut self, index: Index) {
         if !self.health.has_reached(index) {
             let Tracker { health, tokens, voters, .. } = std::mem::take(self);
@@ -132,11 +137,13 @@ impl Tracker {
         }
     }
 
+    /// Takes what a command itself shows, whether or not it has a state.
     fn request(&mut self, request: TrackedRequest<'_>, senders: &Senders<'_>) {
         let now = self.health.now();
         match request.message {
+            // Without a state, nothing shows whether a check-and-set took effect.
             Message::SchedulerConfig(set) if request.state.is_some() || !set.cas => {
-                let by = Some(senders.of_token(request.data)).filter(Sender::is_user);
+                let by = user_of(request.data, senders);
                 self.scheduler.configure(&read_at(request.data, set.config.at), now, by);
             }
             Message::VolumeClaimDelete(_) => self.claim_deleted = now.index,
@@ -157,6 +164,7 @@ impl Tracker {
         }
     }
 
+    /// Takes an entry that has been applied to a state.
     pub fn entry(&mut self, entry: &Replayed<'_>, now: Mark, stored: &StoredValues<'_>, senders: &Senders<'_>) {
         self.compare_jobs(entry, now);
         self.health.entry(entry, now, stored);
@@ -165,7 +173,10 @@ impl Tracker {
         }
         let state = entry.state;
         let data = entry.record.data;
-        let Some(Ok(message)) = entry.message.filter(|_| !entry.step.changes.is_empty()) else { return };
+        let Some(Ok(message)) = entry.message else { return };
+        if entry.step.changes.is_empty() {
+            return;
+        }
         self.request(TrackedRequest { message, data, state: Some(state), stored }, senders);
         for change in &entry.step.changes {
             match change {
@@ -182,12 +193,12 @@ impl Tracker {
                     let row = state.row(*table, key).or(before.as_ref());
                     if let Some(alloc) = row.and_then(|row| state.alloc(&row.service()?.alloc_id)) {
                         let is_deletion = matches!(message, Message::ServiceDeleteById(_));
-                        let by = is_deletion.then(|| senders.of_token(data)).filter(Sender::is_user);
+                        let by = if is_deletion { user_of(data, senders) } else { None };
                         self.compare_registrations(alloc, now, by.as_ref(), state, stored);
                     }
                 }
                 RowChange::Row { table: TableName::AclPolicies, key, before: Some(before) } => {
-                    let by = Some(senders.of_token(data)).filter(Sender::is_user);
+                    let by = user_of(data, senders);
                     self.policy_changed(key, before, by, state, stored);
                 }
                 _ => {}
@@ -200,6 +211,8 @@ impl Tracker {
         let changes = &mut self.health.changes;
         self.touched.extend(changes.jobs.drain(..).map(CheckTarget::Job));
         self.touched.extend(changes.nodes.drain(..).map(CheckTarget::Node));
+        // An allocation that has just ended may hold a volume, or may be the last that a drain or a dead node waited
+        // for.
         let ended = entry.net.allocs.iter().filter(|row| row.after.is_none_or(|alloc| alloc.is_client_terminal()));
         for alloc in ended.filter_map(|row| row.before).filter(|alloc| !alloc.is_client_terminal()) {
             self.holder_ended(&alloc.id, state);
@@ -236,4 +249,10 @@ impl Tracker {
         self.load_tokens(state, stored);
         self.touched.clear();
     }
+}
+
+/// Returns the sender of a command, unless that is Nomad itself or unknown.
+fn user_of(data: &[u8], senders: &Senders<'_>) -> Option<Sender> {
+    let sender = senders.of_token(data);
+    sender.is_user().then_some(sender)
 }

@@ -1,4 +1,7 @@
-//! The ACL policies that were bound to a workload, and were then deleted or changed.
+//! Remembers the ACL policies that were bound to a workload, and were then deleted or changed. Such a policy can
+//! explain why a task may no longer read a variable.
+//!
+//! The rules of a policy are not parsed. Their quoted texts include the paths and the capabilities, which is enough.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -15,20 +18,20 @@ use crate::fsm::table::{RowKey, TableName, TableRow};
 use crate::rows::{Row, StateRow};
 use crate::types::JobKey;
 
-/// Beyond this many, the oldest are forgotten.
+/// Beyond this many policies, the oldest are forgotten.
 const KEPT: usize = 1000;
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct TrackedPolicies(VecDeque<WithdrawnPolicy>);
 
-/// A policy through which a workload no longer has what it had.
+/// A policy that was changed or deleted, and so may no longer grant a workload what it did.
 #[derive(Serialize, Deserialize)]
 pub struct WithdrawnPolicy {
     pub name: String,
     pub at: Mark,
     pub by: Option<Sender>,
     pub is_deletion: bool,
-    /// The ID is empty for all jobs of the namespace.
+    /// The job to which the policy was bound. Its ID is empty for all jobs of the namespace.
     job: JobKey,
     /// The quoted texts of its old rules, among which are the patterns of the variables that it covered.
     before: Vec<String>,
@@ -37,7 +40,7 @@ pub struct WithdrawnPolicy {
 }
 
 impl WithdrawnPolicy {
-    /// Whether the policy covered the variable, and no longer does in the same way.
+    /// Returns true if the policy covered the variable, and no longer does in the same way.
     pub fn covered(&self, path: &str) -> bool {
         let covers = |texts: &[String]| texts.iter().any(|pattern| pattern != "*" && is_glob_match(pattern, path));
         let has_wildcard = |texts: &[String]| texts.iter().any(|pattern| pattern == "*");
@@ -50,7 +53,7 @@ impl WithdrawnPolicy {
 }
 
 impl TrackedPolicies {
-    /// The oldest is first.
+    /// Returns the withdrawn policies that were bound to the job, to its parent or to its namespace, the oldest first.
     pub fn withdrawn_from<'p>(&'p self, job: &'p JobKey) -> impl DoubleEndedIterator<Item = &'p WithdrawnPolicy> {
         self.0.iter().filter(|policy| {
             let is_named =

@@ -1,4 +1,5 @@
-//! The running allocations that lack the registration of a Nomad service, and the registrations that came too late.
+//! Remembers the running allocations that lack the registration of a Nomad service, and the registrations that were
+//! made after their allocation had ended.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,6 +20,7 @@ use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
 use crate::types::JobKey;
 
+/// The absent services of each allocation, by its job.
 pub type TrackedRegistrations = HashMap<JobKey, BTreeMap<Id, Vec<AbsentService>>>;
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -29,12 +31,14 @@ pub struct AbsentService {
     pub by: Option<Sender>,
 }
 
-/// A real client fails a task whose service it cannot register, so a registration can only be missing if it was lost.
+/// Returns false if no service has ever been registered in this cluster, as with simulated clients. A real client fails
+/// a task whose service it cannot register, so a registration can only be missing if it was lost.
 fn may_have_had_registrations(state: &State) -> bool {
     state.coverage().is_some() || state.table_indexes().contains_key("service_registrations")
 }
 
 impl Tracker {
+    /// Returns the names of the Nomad services that a running allocation should have registered, and has not.
     fn absent_services(&self, alloc: &Alloc, state: &State, stored: &StoredValues<'_>) -> BTreeSet<String> {
         let mut offered = self.health.graph.offered_by(&alloc.job_key);
         let should_have_some = alloc.client_status() == ClientStatus::Running
@@ -42,13 +46,19 @@ impl Tracker {
             && offered.any(|dependency| matches!(dependency, JobDependency::NomadService { .. }))
             && state.alloc(&alloc.id).is_some()
             && may_have_had_registrations(state);
-        let (true, Some(job)) = (should_have_some, &alloc.job) else { return BTreeSet::new() };
+        let Some(job) = &alloc.job else { return BTreeSet::new() };
+        if !should_have_some {
+            return BTreeSet::new();
+        }
         let rows = state.services_of(&alloc.id).filter_map(|key| state.row(TableName::ServiceRegistrations, key));
         let names: Vec<_> =
             rows.map(|row| stored.value(row.origin).read::<ServiceDetails<'_>>().name.to_string()).collect();
         let offers = stored.offers(job.origin);
-        let own = offers.iter().filter(|offer| offer.is_nomad_service() && offer.group == *alloc.task_group);
-        own.filter(|offer| !names.iter().any(|name| offer.may_be_named(name))).map(|offer| offer.name.clone()).collect()
+        let of_group = offers.iter().filter(|offer| offer.is_nomad_service() && offer.group == *alloc.task_group);
+        of_group
+            .filter(|offer| !names.iter().any(|name| offer.may_be_named(name)))
+            .map(|offer| offer.name.clone())
+            .collect()
     }
 
     /// Compares the registrations of an allocation with its job, after `by` or a client has changed one of the two.
@@ -62,14 +72,16 @@ impl Tracker {
     ) {
         let services = self.absent_services(alloc, state, stored);
         let absent = &mut self.registrations;
-        let known = absent.get_mut(&alloc.job_key).and_then(|allocs| allocs.remove(&alloc.id)).unwrap_or_default();
+        let earlier = absent.get_mut(&alloc.job_key).and_then(|allocs| allocs.remove(&alloc.id)).unwrap_or_default();
         if !services.is_empty() {
-            let dated = services.into_iter().map(|service| match known.iter().find(|own| own.service == service) {
-                Some(own) => own.clone(),
-                None => AbsentService { service, since: at, by: by.cloned() },
-            });
+            // A service that was already absent keeps its date and its sender.
+            let dated =
+                services.into_iter().map(|service| match earlier.iter().find(|absent| absent.service == service) {
+                    Some(absent) => absent.clone(),
+                    None => AbsentService { service, since: at, by: by.cloned() },
+                });
             absent.entry(alloc.job_key.clone()).or_default().insert(alloc.id.clone(), dated.collect());
-        } else if known.is_empty() {
+        } else if earlier.is_empty() {
             return;
         } else if absent.get(&alloc.job_key).is_some_and(BTreeMap::is_empty) {
             absent.remove(&alloc.job_key);
@@ -89,6 +101,7 @@ impl Tracker {
         }
     }
 
+    /// Makes the absent services fit the state of a snapshot.
     pub(super) fn load_registrations(&mut self, state: &State, stored: &StoredValues<'_>) {
         self.registrations.retain(|_, allocs| {
             allocs.retain(|id, _| state.alloc(id).is_some());

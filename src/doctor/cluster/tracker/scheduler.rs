@@ -1,4 +1,4 @@
-//! Since when the scheduler's switches are on, and how much work waits for it.
+//! Remembers since when the scheduler has been paused or has rejected jobs, and how much work waits for it.
 
 use std::sync::Arc;
 
@@ -20,20 +20,29 @@ pub const BACKLOG: usize = 1000;
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct TrackedScheduler {
-    /// The first known configuration that has the switch on. If it is inexact, the one before may have had it too.
+    /// The act that paused the scheduler. Its moment is only a bound if the configuration before it is unknown.
     pub paused: Option<RecentAct>,
+    /// The act that made the servers reject the registration of jobs, with the same kind of bound.
     pub rejecting: Option<RecentAct>,
+    /// How many evaluations wait for the scheduler.
     pub pending_evals: usize,
+    /// Since when that number has been at least [`BACKLOG`].
     pub backlog_since: Option<Mark>,
+    /// A configuration has been seen, so the next one shows exactly what it changes.
     is_known: bool,
 }
 
 impl TrackedScheduler {
     pub(super) fn configure(&mut self, config: &SchedulerDetails<'_>, at: Mark, by: Option<Sender>) {
-        let at = if std::mem::replace(&mut self.is_known, true) { at } else { at.as_upper_bound() };
+        let at = if self.is_known { at } else { at.as_upper_bound() };
+        self.is_known = true;
         let act = RecentAct { by, ..RecentAct::anonymous(at) };
         for (switch, is_on) in [(&mut self.paused, config.is_paused), (&mut self.rejecting, config.rejects_jobs)] {
-            *switch = is_on.then(|| switch.take().unwrap_or_else(|| act.clone()));
+            if is_on {
+                switch.get_or_insert_with(|| act.clone());
+            } else {
+                *switch = None;
+            }
         }
     }
 
@@ -49,6 +58,7 @@ impl TrackedScheduler {
             .map(|eval| Mark::at(eval.indexes.create, stored.value(eval.origin).read::<EvalDetails<'_>>().create_time));
     }
 
+    /// Updates the number of pending evaluations with the rows that an entry has changed.
     pub(super) fn count(&mut self, net: &Net<'_>, now: Mark) {
         for row in &net.evals {
             let [before, after] = [row.before, row.after].map(|eval| usize::from(eval.is_some_and(is_pending)));
@@ -58,7 +68,7 @@ impl TrackedScheduler {
     }
 }
 
-/// Without those that wait for their time to come.
+/// Returns true if an evaluation is pending, and is not of a kind that waits for its time to come.
 fn is_pending(eval: &Arc<Eval>) -> bool {
     eval.status() == EvalStatus::Pending
         && !matches!(eval.triggered_by.as_str(), "alloc-reschedule" | "max-disconnect-timeout")

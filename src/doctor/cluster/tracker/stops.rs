@@ -1,4 +1,7 @@
-//! The services and system jobs that were working when somebody stopped them, purged them or scaled them to 0.
+//! Remembers the services and system jobs that were working when somebody stopped them, purged them or scaled them to
+//! 0.
+//!
+//! Several such stops by one sender in a short time are a *burst*, which the check `stopped_in_bulk` reports.
 
 use std::collections::BTreeMap;
 use std::mem::take;
@@ -24,6 +27,7 @@ const FEWEST_IN_BURST: usize = 3;
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct TrackedStops {
+    /// The stop of each job that has not been started since.
     #[serde(with = "crate::cluster::acts::pairs")]
     jobs: HashMap<JobKey, ServiceStop>,
     /// The stops in entries without a state, by their entries. The next snapshot can show that their jobs were working.
@@ -35,6 +39,7 @@ pub struct TrackedStops {
     just_stopped: Option<JobKey>,
 }
 
+/// The request that took down a working job.
 #[derive(Serialize, Deserialize)]
 pub struct ServiceStop {
     pub at: Mark,
@@ -42,6 +47,7 @@ pub struct ServiceStop {
     pub method: StopMethod,
     /// The changes of a scaling.
     pub changes: Vec<JobChange>,
+    /// Enough other jobs were stopped in the same operation.
     pub is_in_burst: bool,
     /// The evidence shows only that the job may have been working.
     pub is_unconfirmed: bool,
@@ -50,7 +56,7 @@ pub struct ServiceStop {
 impl TrackedStops {
     /// Takes a stop that an earlier replay saw, unless the job has been started since.
     pub fn reload(&mut self, job: JobKey, stop: ServiceStop, state: &State) {
-        let has_later_stop = self.jobs.get(&job).is_some_and(|own| own.at.index > stop.at.index);
+        let has_later_stop = self.jobs.get(&job).is_some_and(|later| later.at.index > stop.at.index);
         if !has_later_stop && state.job(&job).is_none_or(|job| wants_nothing(job)) {
             self.jobs.insert(job, stop);
         }
@@ -64,7 +70,8 @@ impl TrackedStops {
         stops.into_iter().map(|(job, _)| job.clone()).collect()
     }
 
-    /// The job's stop, if the job has not been started since, and if enough other services were stopped with it.
+    /// Returns the job's stop, if the job has not been started since, and if enough other services were stopped with
+    /// it.
     pub fn in_burst(&self, job: &JobKey) -> Option<&ServiceStop> {
         self.jobs.get(job).filter(|stop| stop.is_in_burst)
     }
@@ -88,7 +95,7 @@ impl Tracker {
         }
     }
 
-    /// A job that is only up between two crashes does not work.
+    /// Returns true if an allocation of the job works. A job that is only up between two crashes does not count.
     fn was_working(&self, job: &Job, now: Mark) -> bool {
         let timeline = &self.health.job(&job.key).timeline;
         let lowest = timeline.ongoing_outage(now).and_then(|outage| outage.depth.measure.as_ref());
@@ -99,10 +106,12 @@ impl Tracker {
     /// Takes an act of the current entry, after the finder of operations has.
     pub(super) fn note_stop(&mut self, act: &Act) {
         let Action::Job(job, action) = &act.action else { return };
-        let is_stop = act.effect == Effect::Applied && job.parent.is_none();
-        let Some(method) = StopMethod::of(action).filter(|_| is_stop) else { return };
+        let Some(method) = StopMethod::of(action) else { return };
+        if act.effect != Effect::Applied || job.parent.is_some() {
+            return;
+        }
         let changes = if let JobAction::Changed(_, Some(changes)) = action { changes.clone() } else { Vec::new() };
-        let by = Some(act.sender.clone()).filter(Sender::is_user);
+        let by = act.sender.is_user().then(|| act.sender.clone());
         let stop =
             ServiceStop { at: self.health.now(), by, method, changes, is_in_burst: false, is_unconfirmed: false };
         if self.stops.just_stopped.take_if(|key| *key == job.key).is_some() {
@@ -118,7 +127,7 @@ impl Tracker {
         let operation_of = |index| self.operations.of(index).map(Operation::id);
         let Some(id) = operation_of(index) else { return };
         let stops = self.stops.jobs.iter_mut().filter(|(_, stop)| operation_of(stop.at.index) == Some(id));
-        let stops: Vec<_> = stops.into_iter().collect();
+        let stops: Vec<_> = stops.collect();
         if stops.len() < FEWEST_IN_BURST {
             return;
         }
@@ -128,16 +137,21 @@ impl Tracker {
         }
     }
 
-    /// Goes through the stops in the entries before a snapshot, now that the record of health has judged them.
+    /// Goes through the stops in the entries before a snapshot, now that the record of health has said which of their
+    /// jobs were working. The stops and the starts are replayed in order, because a burst needs its jobs stopped at
+    /// once.
     pub(super) fn load_stops(&mut self, state: &State) {
         let mut unjudged = take(&mut self.stops.unjudged);
+        // These are the entries that started a stopped job again, and that the loop has yet to reach.
         let mut restarts = BTreeMap::<Index, JobKey>::new();
         for takedown in take(&mut self.health.changes.takedowns) {
             let Some(stop) = unjudged.remove(&takedown.at) else { continue };
             while let Some(restart) = restarts.first_entry().filter(|restart| *restart.key() < takedown.at) {
                 self.stops.jobs.remove(&restart.remove());
             }
-            restarts.extend(takedown.restarted.map(|entry| (entry, takedown.job.clone())));
+            if let Some(entry) = takedown.restarted {
+                restarts.insert(entry, takedown.job.clone());
+            }
             self.stops.jobs.insert(takedown.job, ServiceStop { is_unconfirmed: takedown.is_unconfirmed, ..stop });
             self.find_burst(takedown.at);
         }

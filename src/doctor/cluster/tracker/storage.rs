@@ -1,4 +1,7 @@
-//! Who holds each CSI volume, how far its release has come, and since when a plugin has been unhealthy.
+//! Remembers who holds each CSI volume, how far its release has come, and since when a plugin has been unhealthy.
+//!
+//! The *holder* of a claim is the allocation that took it. After the holder has ended, Nomad releases the claim in
+//! steps: first the node plugin detaches the volume, and then the controller does.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -22,14 +25,17 @@ use crate::types::{Index, JobKey};
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct TrackedStorage {
+    /// The claims on each volume, by their holders.
     #[serde(with = "crate::cluster::acts::pairs")]
     claims: HashMap<RowKey, BTreeMap<Id, TrackedClaim>>,
+    /// The volumes of each holder.
     volumes_of: HashMap<Id, BTreeSet<RowKey>>,
+    /// Since when each plugin has been unhealthy.
     #[serde(with = "crate::cluster::acts::pairs")]
     pub unhealthy_plugins: HashMap<RowKey, Mark>,
 }
 
-/// The holder's job and node are unknown if it was deleted before the evidence begins.
+/// One claim on a volume. The holder's job and node are unknown if it was deleted before the evidence begins.
 #[derive(Default, Serialize, Deserialize)]
 pub struct TrackedClaim {
     pub taken: Mark,
@@ -37,8 +43,9 @@ pub struct TrackedClaim {
     pub node: Option<Id>,
     /// When the holder ended or was deleted.
     pub ended: Option<Mark>,
-    /// The first entry that tried to release it, and how many have.
+    /// The first entry that tried to release the claim.
     pub first_release: Option<Mark>,
+    /// How many entries have tried to release it.
     pub releases: usize,
     /// The last part of the plugin that has detached the volume. Each new attempt begins before those steps again.
     pub detached: Option<ClaimState>,
@@ -50,11 +57,13 @@ pub struct VolumeHolder {
     pub alloc: String,
     pub job: Option<String>,
     pub node: Option<String>,
+    /// The entry at which it took the volume.
     pub since: Index,
+    /// `since` is only an upper bound.
     pub or_earlier: bool,
 }
 
-/// `allocation fb095db2 of orders on birch since entry 53`.
+/// Writes words such as `allocation fb095db2 of orders on birch since entry 53`.
 impl fmt::Display for VolumeHolder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let job = self.job.as_ref().map(|job| format!(" of {job}")).unwrap_or_default();
@@ -82,20 +91,23 @@ impl TrackedStorage {
     }
 }
 
-/// Whether an instance is unhealthy, or no instance of a part that it needs is healthy.
+/// Returns true if an instance of the plugin is unhealthy, or if a part that it needs has no healthy instance.
 fn is_unhealthy(plugin: &Plugin) -> bool {
     missing_part(plugin).is_some()
         || plugin.nodes.infos.values().chain(plugin.controllers.infos.values()).any(|info| !info.healthy)
 }
 
 impl Tracker {
+    /// Makes the claims on a volume fit its row. `at` is the current entry, or an upper bound for a snapshot.
     pub(super) fn volume_changed(&mut self, key: &RowKey, state: &State, at: Mark) {
         let volume = state.row(TableName::CsiVolumes, key).and_then(|row| row.volume());
-        let holders =
-            volume.into_iter().flat_map(|v| v.read_allocs.iter().chain(&v.write_allocs).chain(&v.past_claims));
+        let holders: BTreeSet<_> = volume
+            .into_iter()
+            .flat_map(|volume| volume.read_allocs.iter().chain(&volume.write_allocs).chain(&volume.past_claims))
+            .collect();
         let mut old = self.storage.claims.remove(key).unwrap_or_default();
         let mut claims = BTreeMap::new();
-        for id in holders.into_iter().collect::<BTreeSet<_>>() {
+        for id in holders {
             let alloc = state.alloc(id);
             let mut claim = old.remove(id).unwrap_or_else(|| TrackedClaim {
                 taken: if at.or_earlier && alloc.is_some() {
@@ -110,19 +122,13 @@ impl Tracker {
             // A holder that partial evidence lacks may still run.
             let has_allocs = state.coverage().is_none_or(|known| known.of(TableName::Allocs).covers(&key.namespace));
             if alloc.map_or(has_allocs, |alloc| alloc.is_client_terminal()) {
-                let written = state
-                    .row(TableName::CsiVolumes, key)
-                    .zip(volume)
-                    .map(|(row, v)| Mark::at(row.indexes.modify, v.modify_time));
-                let ended = alloc
-                    .map(|_| self.health.alloc(id).changed)
-                    .or(written)
-                    .filter(|ended| at.or_earlier && ended.time.is_some());
-                claim.ended.get_or_insert(ended.map_or(at, Mark::as_upper_bound));
+                let ended = if at.or_earlier { self.end_in_snapshot(id, key, state).unwrap_or(at) } else { at };
+                claim.ended.get_or_insert(ended);
             }
             self.storage.volumes_of.entry(id.clone()).or_default().insert(key.clone());
             claims.insert(id.clone(), claim);
         }
+        // The claims that are left in `old` have been released.
         for id in old.keys() {
             if self.storage.volumes_of.get_mut(id).is_some_and(|volumes| volumes.remove(key) && volumes.is_empty()) {
                 self.storage.volumes_of.remove(id);
@@ -134,21 +140,36 @@ impl Tracker {
         self.touched.push(CheckTarget::Row(TableName::CsiVolumes, key.clone()));
     }
 
-    /// The allocation ended or was deleted.
+    /// Returns a bound for the end of a holder in a snapshot: its last change, or the volume's if the holder is gone.
+    fn end_in_snapshot(&self, holder: &Id, volume: &RowKey, state: &State) -> Option<Mark> {
+        let changed = if state.alloc(holder).is_some() {
+            self.health.alloc(holder).changed
+        } else {
+            let row = state.row(TableName::CsiVolumes, volume)?;
+            Mark::at(row.indexes.modify, row.volume()?.modify_time)
+        };
+        changed.time.is_some().then(|| changed.as_upper_bound())
+    }
+
+    /// Takes an allocation that has ended or was deleted.
     pub(super) fn holder_ended(&mut self, alloc: &Id, state: &State) {
         for volume in self.storage.volumes_of.get(alloc).cloned().unwrap_or_default() {
             self.volume_changed(&volume, state, self.health.now());
         }
     }
 
+    /// Counts a request that tries to release a claim.
     pub(super) fn claim_requested(&mut self, request: &CsiVolumeClaim<'_>) {
         let volume = JobKey::canonical(&request.namespace, &request.volume_id);
         let alloc = Id::new(&request.allocation_id);
         let claim = self.storage.claims.get_mut(&volume).and_then(|claims| claims.get_mut(&alloc));
-        if let Some(claim) = claim.filter(|_| ClaimState::of(request.state) != ClaimState::Taken) {
+        let step = ClaimState::of(request.state);
+        if let Some(claim) = claim
+            && step != ClaimState::Taken
+        {
             claim.first_release.get_or_insert(self.health.now());
             claim.releases += 1;
-            if let step @ (ClaimState::NodeDetached | ClaimState::ControllerDetached) = ClaimState::of(request.state) {
+            if matches!(step, ClaimState::NodeDetached | ClaimState::ControllerDetached) {
                 claim.detached = Some(step);
             }
         }
@@ -163,6 +184,7 @@ impl Tracker {
         self.touched.push(CheckTarget::Row(TableName::CsiPlugins, key.clone()));
     }
 
+    /// Makes the claims and the unhealthy plugins fit the state of a snapshot.
     pub(super) fn load_storage(&mut self, state: &State) {
         let at = self.health.now().as_upper_bound();
         let keys = |table| state.rows(table).map(|(key, _)| key);

@@ -1,8 +1,11 @@
-//! How the ACL tokens that expire are used. Nomad deletes such a token soon after it has expired.
+//! Remembers how the ACL tokens that expire are used, because Nomad deletes such a token soon after it has expired.
+//!
+//! An expired token is a problem only if it was in use, and nothing has replaced it.
 
 use std::sync::Arc;
 
 use foldhash::HashMap;
+use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
 use super::Tracker;
@@ -18,10 +21,11 @@ use crate::types::Index;
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct TrackedTokens {
-    /// By accessor.
+    /// The tokens that expire, by their accessors.
     tokens: HashMap<Arc<str>, TrackedToken>,
-    /// The accessors of those that were used, by name and by what they changed last.
+    /// The accessor of the last such token that was used under each name.
     by_name: HashMap<String, Arc<str>>,
+    /// The accessor of the last such token that changed each object.
     #[serde(with = "crate::cluster::acts::pairs")]
     by_target: HashMap<ActTarget, Arc<str>>,
 }
@@ -29,8 +33,9 @@ pub struct TrackedTokens {
 #[derive(Serialize, Deserialize)]
 pub struct TrackedToken {
     pub name: String,
-    /// Only its time counts.
+    /// When the token expires. The index of this mark means nothing.
     pub expires: Mark,
+    /// `None` until a request has used the token.
     pub uses: Option<TokenUses>,
     /// Somebody deleted it, made another token of its name, or does its work with another token.
     pub is_replaced: bool,
@@ -48,10 +53,12 @@ impl TrackedTokens {
         self.tokens.get(accessor)
     }
 
+    /// Returns the accessors of the tokens that have been used.
     pub fn used(&self) -> impl Iterator<Item = &Arc<str>> {
         self.tokens.iter().filter(|(_, token)| token.uses.is_some()).map(|(accessor, _)| accessor)
     }
 
+    /// Begins to follow a token, if it expires.
     fn learn(&mut self, token: &TokenDetails<'_>) {
         if !token.expires.is_zero() {
             let name = token.name.to_string();
@@ -67,10 +74,11 @@ impl TrackedTokens {
 }
 
 impl Tracker {
-    /// The token of a login expires by design.
+    /// Takes a token that an entry has written. It replaces an earlier token of its name. The token of a login is not
+    /// followed, because it expires by design.
     pub(super) fn token_written(&mut self, token: &TokenDetails<'_>, is_login: bool) {
-        if let Some(namesake) =
-            self.tokens.by_name.get(&*token.name).filter(|other| !other.eq_ignore_ascii_case(&token.accessor)).cloned()
+        if let Some(namesake) = self.tokens.by_name.get(&*token.name).cloned()
+            && !namesake.eq_ignore_ascii_case(&token.accessor)
         {
             self.replace_token(&namesake);
         }
@@ -86,11 +94,14 @@ impl Tracker {
         }
     }
 
+    /// Takes a request with this token. If an expired token last changed the same `target`, this one has replaced it.
     pub(super) fn token_used(&mut self, accessor: &str, target: Option<ActTarget>) {
         let now = self.health.now();
         let earlier = target.as_ref().and_then(|target| self.tokens.by_target.get(target));
-        let has_expired =
-            |other: &&Arc<str>| self.tokens.get(other).is_some_and(|token| now.since(token.expires) > Some(0));
+        let has_expired = |other: &&Arc<str>| {
+            let age = self.tokens.get(other).and_then(|token| now.since(token.expires));
+            age.is_some_and(|nanos| nanos > 0)
+        };
         if let Some(earlier) = earlier.filter(has_expired).cloned() {
             self.replace_token(&earlier);
         }
@@ -98,8 +109,12 @@ impl Tracker {
         let uses = token.uses.get_or_insert(TokenUses { first: now, last: now, count: 1 });
         uses.count += usize::from(uses.last.index != now.index);
         uses.last = now;
-        self.tokens.by_name.extend((!token.name.is_empty()).then(|| (token.name.clone(), accessor.into())));
-        self.tokens.by_target.extend(target.map(|target| (target, accessor.into())));
+        if !token.name.is_empty() {
+            self.tokens.by_name.insert(token.name.clone(), accessor.into());
+        }
+        if let Some(target) = target {
+            self.tokens.by_target.insert(target, accessor.into());
+        }
         self.touched.push(CheckTarget::Token(accessor.into()));
     }
 
@@ -119,11 +134,14 @@ impl Tracker {
         }
     }
 
+    /// Forgets an unused token when it expires, and a used one some time later.
     pub(super) fn forget_expired_tokens(&mut self) {
         let TrackedTokens { tokens, by_name, by_target } = &mut self.tokens;
         let now = self.health.now();
-        let memory = |token: &TrackedToken| token.uses.map(|_| EXPIRED_TOKEN_MEMORY).unwrap_or_default();
-        tokens.retain(|_, token| now.elapsed(token.expires) < Some(memory(token)));
+        tokens.retain(|_, token| {
+            let memory = if token.uses.is_some() { EXPIRED_TOKEN_MEMORY } else { SignedDuration::ZERO };
+            now.elapsed(token.expires).is_none_or(|age| age < memory)
+        });
         by_name.retain(|_, accessor| tokens.contains_key(accessor));
         by_target.retain(|_, accessor| tokens.contains_key(accessor));
     }
