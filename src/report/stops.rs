@@ -16,6 +16,7 @@ pub(super) struct ReportStop {
     /// The groups that were scaled to 0, unless the evidence shows that the job has no others.
     pub groups: Vec<String>,
     pub at: Mark,
+    /// The name of the sender, if the evidence has it.
     pub by: Option<String>,
     /// False if the request may have had no effect.
     pub is_certain: bool,
@@ -26,7 +27,9 @@ pub(super) struct ReportStop {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StopEnd {
+    /// The job was started again at this moment.
     Started(Mark),
+    /// The job is still stopped at the end of the evidence.
     Open,
     /// The evidence does not show whether or when the job was started again.
     Unknown,
@@ -103,6 +106,7 @@ impl ReportStop {
         }
     }
 
+    /// Returns the cells of the stop's row in the table of impact. A stop leaves two columns of an outage empty.
     pub fn impact_row(&self, clock: ReportClock) -> [String; 8] {
         let to = match self.end {
             StopEnd::Started(until) => clock.time(until),

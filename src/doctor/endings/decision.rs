@@ -1,5 +1,6 @@
 //! Chooses how a problem ended. Nothing else in raftscope calls an act the repair.
 //!
+//! The other files of this folder propose the acts that may have ended the problem, each with its evidence.
 //! The act with the strongest evidence is chosen, and among equals the latest. An act after which the symptom went on
 //! is not the repair. A recovery has no act only if the evidence shows every act of that time.
 
@@ -35,14 +36,17 @@ pub struct EndingCandidate {
     pub symptom_outlasted_by: SignedDuration,
 }
 
+/// Everything that the decision depends on.
 #[derive(Default)]
 pub struct EndingSituation {
     pub candidates: Vec<EndingCandidate>,
+    /// What had failed works now. A problem can also end without that, as when Nomad gives up a canary.
     pub has_recovered: bool,
     /// The problem ended when a client returned, and its tasks still ran.
     pub has_kept_running: bool,
     /// The job only lost allocations, and nothing kept Nomad from starting them again.
     pub was_only_interrupted: bool,
+    /// The evidence shows every act from the start of the problem to its end.
     pub are_all_acts_known: bool,
 }
 
@@ -68,12 +72,13 @@ impl EndingCandidate {
     }
 }
 
+/// Returns `None` if the evidence does not show how the problem ended.
 pub fn decide(situation: EndingSituation) -> Option<ProblemEnding> {
     let EndingSituation { candidates, has_recovered, has_kept_running, was_only_interrupted, are_all_acts_known } =
         situation;
-    let is_retry = |one: &&EndingCandidate| one.remaining_evidence() == Some(EndingEvidence::Retried);
-    let retry = candidates.iter().filter(is_retry).map(|one| one.act.clone()).max_by_key(|act| act.index);
-    let judged = candidates.into_iter().filter_map(|one| Some((one.remaining_evidence()?, one.act)));
+    let is_retry = |candidate: &&EndingCandidate| candidate.remaining_evidence() == Some(EndingEvidence::Retried);
+    let retry = candidates.iter().filter(is_retry).map(|candidate| candidate.act.clone()).max_by_key(|act| act.index);
+    let judged = candidates.into_iter().filter_map(|candidate| Some((candidate.remaining_evidence()?, candidate.act)));
     let (kind, act) = match judged.max_by_key(|(evidence, act)| (*evidence, act.index)) {
         Some((EndingEvidence::WantsLess, act)) => (EndingKind::GivenUp, Some(act)),
         _ if has_recovered && has_kept_running => (EndingKind::Reconnected, None),
@@ -89,6 +94,7 @@ pub fn decide(situation: EndingSituation) -> Option<ProblemEnding> {
         None => (EndingKind::NoAct, None),
     };
     let recovered = has_recovered && kind != EndingKind::GivenUp;
+    // A retry is named too if it came after the repair, because the repair needed it.
     let retry = retry.filter(|retry| recovered && act.as_ref().is_some_and(|act| act.index < retry.index));
     Some(ProblemEnding { kind, recovered, act: act.map(worded), retry: retry.map(worded) })
 }

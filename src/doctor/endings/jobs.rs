@@ -1,4 +1,7 @@
 //! Proposes the acts that may have ended a problem of a job, and measures how long its symptom outlasted each.
+//!
+//! Those acts are the job's new versions, the *interventions* that make Nomad try again without changing the job, the
+//! acts on whatever a cause had changed, the writes of its variables, and the acts that gave it room.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +17,8 @@ use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::fsm::id::Id;
 
-/// The search for new room looks at this many of the allocations that had to wait, beginning with the last.
+/// The search for new room looks at no more than this many of the allocations that had to wait, beginning with the
+/// last.
 const LAST_PLACEMENTS: usize = 4;
 
 pub fn situation<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> EndingSituation {
@@ -27,11 +31,15 @@ pub fn situation<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> EndingSit
     if let Some(recovery) = &recovery {
         candidates.extend(on_objects_of_causes(ended, job, recovery));
         candidates.extend(variable_writes(ended, job, recovery));
-        let setting = objects::last_act(ended, &ChangedObject::SchedulerConfig)
-            .filter(|act| recovery.was_placed_right_after(act.at()));
-        candidates.extend(setting.map(|act| EndingCandidate::new(act, EndingEvidence::Retried)));
+        if let Some(setting) = objects::last_act(ended, &ChangedObject::SchedulerConfig)
+            && recovery.was_placed_right_after(setting.at())
+        {
+            candidates.push(EndingCandidate::new(setting, EndingEvidence::Retried));
+        }
     }
-    candidates.extend(room(ended, job, recovery.as_ref()));
+    if let Some(candidate) = room(ended, job, recovery.as_ref()) {
+        candidates.push(candidate);
+    }
     measure_symptom(ended, job, &mut candidates);
     // A version that came while the job had yet to run steadily may be the reason why it did. Room can also come
     // from acts that this search does not follow, such as the end of a batch run.
@@ -66,13 +74,15 @@ fn is_reconnected(ended: EndedProblem<'_>, CheckedAlloc { row, tracked }: Checke
         && tracked.running_since().is_some_and(|since| since.index < ended.problem.since.index)
 }
 
-/// Notes how long the symptom outlasted each act. The need for another version counts as a symptom.
+/// Notes how long the symptom outlasted each act. If the job got another version later, the act was not enough either.
 fn measure_symptom<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>, candidates: &mut [EndingCandidate]) {
-    let own = ChangedObject::Job(job.row.key.clone());
-    let is_version = |one: &EndingCandidate| one.act.what.object == own && one.evidence != EndingEvidence::Retried;
-    let last_version =
-        candidates.iter().filter(|one| is_version(one)).map(|one| one.act.at()).reduce(Mark::max_by_entry);
-    for candidate in candidates.iter_mut().filter(|one| one.evidence < EndingEvidence::SetState) {
+    let this_job = ChangedObject::Job(job.row.key.clone());
+    let is_version = |candidate: &EndingCandidate| {
+        candidate.act.what.object == this_job && candidate.evidence != EndingEvidence::Retried
+    };
+    let versions = candidates.iter().filter(|candidate| is_version(candidate));
+    let last_version = versions.map(|version| version.act.at()).reduce(Mark::max_by_entry);
+    for candidate in candidates.iter_mut().filter(|candidate| candidate.evidence < EndingEvidence::SetState) {
         let at = candidate.act.at();
         // The old allocations of a rolling update go on failing until they are replaced.
         let symptom = if is_version(candidate) { None } else { last_symptom(ended, job) };
@@ -113,7 +123,9 @@ fn room<'e>(
 fn last_symptom<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> Option<Mark> {
     let tasks = job.allocs().flat_map(|alloc| &alloc.tracked.tasks);
     let mut moments: Vec<_> = tasks.filter_map(|task| task.last_failure.as_deref().copied()).collect();
-    moments.extend(job.tracked.runs().last_failed.as_ref().map(|run| run.end.at));
+    if let Some(run) = &job.tracked.runs().last_failed {
+        moments.push(run.end.at);
+    }
     let waits = ended
         .problem
         .stage_facts()
@@ -122,6 +134,8 @@ fn last_symptom<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> Option<Mar
     moments.into_iter().filter(|at| at.index <= ended.until.index).max_by_key(|at| at.time)
 }
 
+/// Proposes the promotion or the resumption that ended the problem, and the requests to try again that started an
+/// allocation with which the job recovered.
 fn interventions(
     ended: EndedProblem<'_>,
     job: &CheckedJob<'_>,
@@ -168,7 +182,8 @@ fn on_objects_of_causes(
             let Some(act) = objects::last_act(ended, object).filter(|act| act.index > cause.index) else { continue };
             let can_help = match object {
                 ChangedObject::Job(key) => *key != job.row.key,
-                // The return of a node does nothing for a job that has moved elsewhere, or for a symptom that has ended.
+                // The return of a node does nothing for a job that has moved elsewhere, or for a symptom that has
+                // ended.
                 ChangedObject::Node { id, .. } if cause.through.is_none() => {
                     recovery.is_on_node(&Id::new(id)) && stage.until.is_none_or(|end| act.index <= end.index)
                 }
@@ -182,6 +197,7 @@ fn on_objects_of_causes(
     candidates
 }
 
+/// Proposes the last write of each variable that the recovered groups read.
 fn variable_writes(ended: EndedProblem<'_>, job: &CheckedJob<'_>, recovery: &JobRecovery<'_>) -> Vec<EndingCandidate> {
     let Some(spec) = job.spec() else { return Vec::new() };
     let mut candidates = Vec::new();
@@ -208,6 +224,7 @@ fn new_room<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>, alloc: CheckedAll
     if of_node.is_some() || job.is_child() || !ended.has_stage(CheckId::Unplaceable) {
         return of_node;
     }
+    // Look for a request about another job, for which an allocation on that node was stopped and not replaced there.
     let mut acts = Vec::new();
     for other in cluster.health.acts.jobs().filter(|other| **other != job.row.key) {
         let requests = cluster.health.acts.on(&ActTarget::Job(other.clone()));
@@ -215,12 +232,17 @@ fn new_room<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>, alloc: CheckedAll
             continue;
         }
         let neighbours: Vec<_> =
-            cluster.state.allocs_of(other).filter(|other| other.node_id == alloc.row.node_id).collect();
-        for stop in neighbours.iter().filter_map(|other| cluster.health.alloc(&other.id).stopped) {
-            let is_replaced = neighbours.iter().any(|other| other.indexes.create >= stop.index);
-            if !is_replaced && until_placed.covers(stop) && placed.is_within(TIME_TO_PLACE, stop) {
-                let act = objects::last_act(EndedProblem { until: stop, ..ended }, &ChangedObject::Job(other.clone()));
-                acts.extend(act.filter(|act| stop.is_within(TIME_TO_PLACE, act.at())));
+            cluster.state.allocs_of(other).filter(|neighbour| neighbour.node_id == alloc.row.node_id).collect();
+        for stop in neighbours.iter().filter_map(|neighbour| cluster.health.alloc(&neighbour.id).stopped) {
+            let is_replaced = neighbours.iter().any(|neighbour| neighbour.indexes.create >= stop.index);
+            if !is_replaced
+                && until_placed.covers(stop)
+                && placed.is_within(TIME_TO_PLACE, stop)
+                && let Some(act) =
+                    objects::last_act(EndedProblem { until: stop, ..ended }, &ChangedObject::Job(other.clone()))
+                && stop.is_within(TIME_TO_PLACE, act.at())
+            {
+                acts.push(act);
             }
         }
     }

@@ -25,17 +25,19 @@ use decision::{EndingCandidate, EndingEvidence, EndingSituation, decide};
 #[derive(Clone, Copy)]
 struct EndedProblem<'e> {
     problem: &'e Problem,
+    /// When the problem ended.
     until: Mark,
     cluster: &'e ClusterView<'e>,
 }
 
 impl EndedProblem<'_> {
+    /// Returns the check of each symptom that the problem has had.
     fn checks(self) -> impl Iterator<Item = CheckId> {
         self.problem.stage_facts().map(|stage| stage.symptom.check())
     }
 
     fn has_stage(self, check: CheckId) -> bool {
-        self.checks().any(|own| own == check)
+        self.checks().any(|stage| stage == check)
     }
 
     /// Returns true if a moment is after the problem's start and its cause, and not after its end.
@@ -63,8 +65,9 @@ pub fn ending_of<'e>(
         (ChangeSource::Snapshot, _) => return None,
         (ChangeSource::Restore, _) => {
             let restore = cluster.event(cluster.now, ChangedObject::Cluster, ActChange::Restored);
-            situation.candidates.push(EndingCandidate::new(restore, EndingEvidence::SetState));
-            situation.candidates.retain(|restore| ended.covers(restore.act.at()));
+            if ended.covers(restore.at()) {
+                situation.candidates.push(EndingCandidate::new(restore, EndingEvidence::SetState));
+            }
         }
         (_, CheckTarget::Job(key)) => match cluster.job_removal(key) {
             Some(removal)

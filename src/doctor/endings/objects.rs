@@ -28,6 +28,7 @@ pub fn of_target(ended: EndedProblem<'_>, target: &CheckTarget) -> Option<Ending
     (act.index == ended.until.index).then(|| EndingCandidate::new(act, evidence))
 }
 
+/// Returns the last act on an object while the problem was open.
 pub fn last_act(ended: EndedProblem<'_>, object: &ChangedObject) -> Option<KnownAct> {
     let cluster = ended.cluster;
     let target = match object {
@@ -58,17 +59,21 @@ pub fn on_node(ended: EndedProblem<'_>, node: KnownNode<'_>) -> Option<KnownAct>
     acts.filter(|act| ended.covers(act.at())).max_by_key(|act| act.index)
 }
 
+/// Returns the last act by which the node joined, came back, became eligible or had its drain ended.
 fn arrival(node: KnownNode<'_>) -> Option<KnownAct> {
-    let turn = node.tracked.last_arrival()?;
-    let change = match turn.kind {
+    let transition = node.tracked.last_arrival()?;
+    let change = match transition.kind {
         NodeTransitionKind::Joined => ActChange::Created,
         NodeTransitionKind::Returned => ActChange::Returned,
         NodeTransitionKind::MadeEligible => ActChange::MadeEligible,
         _ if node.cluster.state.node(node.id)?.drain.is_none() => ActChange::DrainEnded,
         _ => return None,
     };
-    let request = node.cluster.health.acts.at(&ActTarget::Node(node.id.clone()), turn.at.index);
-    let at =
-        if turn.at.index == node.cluster.now.index { node.cluster.now } else { request.map_or(turn.at, |act| act.at) };
+    let request = node.cluster.health.acts.at(&ActTarget::Node(node.id.clone()), transition.at.index);
+    let at = if transition.at.index == node.cluster.now.index {
+        node.cluster.now
+    } else {
+        request.map_or(transition.at, |act| act.at)
+    };
     Some(node.cluster.act(at, request.and_then(|act| act.by.as_ref()), node.object(), change))
 }

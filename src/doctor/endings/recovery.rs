@@ -20,7 +20,7 @@ pub struct JobRecovery<'e> {
 }
 
 impl<'e> JobRecovery<'e> {
-    /// Returns `None` if the problem has only ended.
+    /// Returns `None` if the problem has ended without a recovery.
     pub fn find(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> Option<Self> {
         let until = ended.until.index;
         let timeline = &job.tracked.timeline;
@@ -34,7 +34,11 @@ impl<'e> JobRecovery<'e> {
             job.allocs().filter(|alloc| alloc.tracked.healthy.is_some_and(|at| at.index == until)).collect()
         } else if !ended.problem.is_outage() {
             return None;
-        } else if timeline.outage().and_then(|outage| outage.recovery).is_some_and(|own| own.at.index == until) {
+        } else if timeline
+            .outage()
+            .and_then(|outage| outage.recovery)
+            .is_some_and(|recovery| recovery.at.index == until)
+        {
             job.allocs().filter(|alloc| alloc.tracked.began_working == until).collect()
         } else {
             working_successors(ended, job)?
@@ -68,15 +72,19 @@ impl<'e> JobRecovery<'e> {
     }
 }
 
+/// Returns the allocations of the run whose success has just ended the problem of its parent.
 fn successful_run<'e>(ended: EndedProblem<'e>, parent: &CheckedJob<'e>) -> Option<Vec<CheckedAlloc<'e>>> {
     let runs = parent.tracked.runs();
-    runs.succeeded_at.filter(|at| ended.until.is_within(REPORT_DELAY, *at))?;
+    if !ended.until.is_within(REPORT_DELAY, runs.succeeded_at?) {
+        return None;
+    }
     let run = ended.cluster.state.job(runs.successful_run.as_ref()?)?;
     Some(CheckedJob::new(ended.cluster, run).allocs().collect())
 }
 
 /// Returns the allocations that work in the places of those that had the problem, or `None` if a place has none. The
-/// allocation of an older version that has worked beside a failed canary does not count, even if it was updated in place.
+/// allocation of an older version that has worked beside a failed canary does not count, even if it was updated in
+/// place.
 fn working_successors<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> Option<Vec<CheckedAlloc<'e>>> {
     let mut successors = Vec::new();
     for failed in ended.problem.evidence.allocations.iter().filter_map(|id| ended.cluster.alloc(&Id::new(id))) {

@@ -1,4 +1,4 @@
-//! Proposes the versions that a job got while it had a problem.
+//! Proposes the versions that a job got while it had a problem, each with the evidence that it ended that problem.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -39,11 +39,13 @@ pub fn candidates(
 fn in_order_of_cause(mut act: KnownAct, ended: EndedProblem<'_>) -> KnownAct {
     let blamed: Vec<_> = ended.problem.cause.iter().flat_map(|cause| cause.job_changes()).map(field_of).collect();
     if let ActChange::Updated { changes, .. } = &mut Arc::make_mut(&mut act.what).change {
+        // The key is the position of the field among the blamed ones, or their number if it is none of them.
         changes.sort_by_cached_key(|change| blamed.iter().take_while(|field| **field != field_of(change)).count());
     }
     act
 }
 
+/// Returns the path of the field that a change is about.
 fn field_of(change: &JobChange) -> Vec<&str> {
     match change.settings().and_then(|settings| settings.listed.first()?.path.first()) {
         Some(step) => vec![&step.field],
@@ -56,8 +58,8 @@ pub fn act_of(version: JobVersion<'_>) -> KnownAct {
     let cluster = version.cluster();
     let mut act = version.act();
     let mut deployments = cluster.state.deployments_of(&version.job().key);
-    if let Some(failure) =
-        deployments.find_map(|one| cluster.health.acts.at(&ActTarget::Deployment(one.id.clone()), act.index))
+    if let Some(failure) = deployments
+        .find_map(|deployment| cluster.health.acts.at(&ActTarget::Deployment(deployment.id.clone()), act.index))
     {
         act = cluster.act(failure.at, failure.by.as_ref(), act.what.object.clone(), act.what.change.clone());
         if act.by.is_none() {
@@ -69,6 +71,7 @@ pub fn act_of(version: JobVersion<'_>) -> KnownAct {
     act
 }
 
+/// Returns what speaks for a version as the end of the problem, or `None` if nothing does. `act` made the version.
 fn evidence_for(
     version: JobVersion<'_>,
     act: &KnownAct,
@@ -90,7 +93,9 @@ fn evidence_for(
     if !is_outage && is_about_deployment(ended) && ended.until.is_within(TIME_TO_PLACE, act.at()) {
         return Some(EndingEvidence::SetState);
     }
-    if (!is_outage && job.has_failed_deployment()) || recovery.is_some_and(|own| !own.has_version(version, job)) {
+    if (!is_outage && job.has_failed_deployment())
+        || recovery.is_some_and(|recovery| !recovery.has_version(version, job))
+    {
         return None;
     }
     let is_placement = ended.has_stage(CheckId::Unplaceable) && changes(FieldClass::Placement);
@@ -149,10 +154,11 @@ fn changes_a_cause(version: JobVersion<'_>, act: &KnownAct, ended: EndedProblem<
     })
 }
 
-/// Returns true if two updates changed the same value. `rows` holds a field before and after each update.
+/// Returns true if two updates changed the same value. `rows` has a field before and after the first update, and then
+/// before and after the second. Objects and lists are compared key by key and item by item.
 fn change_same_value(rows: [&Row; 4]) -> bool {
-    let [a, b, c, d] = rows;
-    if is_same(a, b) || is_same(c, d) {
+    let [before_first, after_first, before_second, after_second] = rows;
+    if is_same(before_first, after_first) || is_same(before_second, after_second) {
         return false;
     }
     let mut keys = BTreeSet::new();

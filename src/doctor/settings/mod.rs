@@ -15,16 +15,19 @@ use rules::SettingRule;
 /// Something that Nomad was seen to do, or not to do.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum NomadReaction {
+    /// The client has restarted a task that exited with 0.
     RestartsAfterExitZero,
     /// The client has followed the restart policy with which the allocation started, and not its current one.
     KeepsRestartPolicy,
-    /// The task has failed so often in one allocation that is still live. The longest of those runs lasted so long.
+    /// The task has failed `failures` times in one allocation that is still live.
     Restarts {
         failures: i64,
+        /// How long the longest of those runs lasted.
         longest_run: SignedDuration,
+        /// The task is waiting out a restart delay.
         is_delayed: bool,
     },
-    /// The allocation has failed after so many failures of its task, and will be replaced.
+    /// The allocation has failed after this many failures of its task, and will be replaced.
     FailsAllocation {
         failures: i64,
     },
@@ -32,11 +35,13 @@ pub(crate) enum NomadReaction {
     DelaysReplacement {
         was_rescheduled: bool,
     },
+    /// An allocation has failed, and gets no replacement.
     DoesNotReplace,
     FailsDeployment(FailedRollout),
     RollsBack,
     AwaitsPromotion,
     NeedsRoomForCanary,
+    /// A deployment is late, and waits for an allocation to become healthy.
     AwaitsHealth,
     /// A deployment that is not late waits for an allocation that runs.
     WatchesNewAllocation,
@@ -50,13 +55,14 @@ pub(crate) enum NomadReaction {
     UpdatesAll,
     /// An update without a deployment has reached only some nodes, and the evaluation for the next ones is delayed.
     DelaysNextNodes,
-    /// Drains of so many nodes have stopped so many allocations, and none is left working.
+    /// Drains of this many nodes have stopped this many allocations, and none is left working.
     Migrates {
         allocs: i64,
         nodes: usize,
     },
     /// A drain leaves an allocation on its node.
     HoldsUpDrain,
+    /// An allocation's client is disconnected, and Nomad waits for it.
     AwaitsClient,
     /// An allocation is lost, and has no replacement.
     LeavesLost,
@@ -68,6 +74,7 @@ pub(crate) enum NomadReaction {
 pub(crate) struct FailedRollout {
     /// The deployment failed at its progress deadline, and not for an unhealthy allocation.
     pub is_at_deadline: bool,
+    /// The job has an earlier version to which Nomad could roll back.
     pub has_stable_version: bool,
 }
 
@@ -91,19 +98,22 @@ impl DecidingSetting {
     /// Applies the first rule that fits the reaction and the settings.
     pub fn of(reaction: NomadReaction, settings: &TaskSettings) -> Option<Self> {
         let rule = SettingRule::find(reaction, settings)?;
-        let values = rule.settings().iter().filter_map(|setting| {
-            Some(NamedValue { name: setting.name().to_owned(), value: settings.text(*setting)? })
-        });
-        Some(DecidingSetting { rule, values: values.collect(), within: None }).filter(|own| !own.values.is_empty())
+        let values: Vec<_> = rule
+            .settings()
+            .iter()
+            .filter_map(|setting| Some(NamedValue { name: setting.name().to_owned(), value: settings.text(*setting)? }))
+            .collect();
+        (!values.is_empty()).then_some(DecidingSetting { rule, values, within: None })
     }
 
+    /// Names the group or the job that has the settings.
     pub fn within(self, owner: Option<String>) -> Self {
         DecidingSetting { within: owner, ..self }
     }
 
     /// Returns true for the defaults by which Nomad retries every failing task and gives up every failing deployment.
     pub fn is_routine(&self) -> bool {
-        let values: Vec<_> = self.values.iter().map(|one| &*one.value).collect();
+        let values: Vec<_> = self.values.iter().map(|setting| &*setting.value).collect();
         matches!(
             (self.rule, &values[..]),
             (SettingRule::GrowingRescheduleDelay, ["30s", "\"exponential\"", "1h"])
@@ -112,14 +122,16 @@ impl DecidingSetting {
         )
     }
 
-    /// Of several settings of one problem, the one whose rule comes first in the table says most.
+    /// Returns a key by which the setting that says most sorts first. That is the order of the table of rules.
     pub fn rank(&self) -> impl Ord + use<> {
         self.rule
     }
 
-    /// `restart.attempts = 0, so Nomad replaces the allocation instead of restarting its task`.
+    /// Returns a clause such as `restart.attempts = 0, so Nomad replaces the allocation instead of restarting its
+    /// task`.
     pub fn words(&self) -> String {
-        let values: Vec<_> = self.values.iter().map(|one| format!("{} = {}", one.name, one.value)).collect();
+        let values: Vec<_> =
+            self.values.iter().map(|setting| format!("{} = {}", setting.name, setting.value)).collect();
         let within = self.within.as_ref().map(|owner| format!(" in {owner}")).unwrap_or_default();
         format!("{}{within}, {}", joined(&values), self.rule.effect())
     }

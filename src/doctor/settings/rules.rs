@@ -1,4 +1,6 @@
-//! The table of rules. Each has a reaction of Nomad, a condition on the settings, the settings to name, and their effect.
+//! The table of the rules that explain Nomad's reactions by a job's settings.
+//!
+//! A rule reads `Name: reaction if condition => [settings to name], "their effect";`. The first rule that fits counts.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,3 +1,5 @@
+//! Tests each rule with the settings that it explains, and with similar ones that it must not.
+
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
@@ -144,6 +146,6 @@ fn the_line_has_the_values_that_are_set_as_a_job_file_has_them() {
 
 #[test]
 fn the_restart_policy_of_a_task_overrides_that_of_its_group() {
-    let own = [("Tasks/0/RestartPolicy", json!({"Attempts": 0, "Mode": "fail"}))];
-    assert!(decided(FailsAllocation { failures: 1 }, &own).unwrap().words().starts_with("restart.attempts = 0 "));
+    let changes = [("Tasks/0/RestartPolicy", json!({"Attempts": 0, "Mode": "fail"}))];
+    assert!(decided(FailsAllocation { failures: 1 }, &changes).unwrap().words().starts_with("restart.attempts = 0 "));
 }

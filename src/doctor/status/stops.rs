@@ -1,4 +1,4 @@
-//! The times in which a job was stopped, purged or scaled to 0.
+//! Lists the *stops* of jobs for a report: the times in which a job was stopped, purged or scaled to 0.
 //!
 //! A stop is deliberate, so it is not a problem. It still belongs to the report on its job.
 
@@ -16,6 +16,7 @@ use crate::types::JobKey;
 pub(crate) struct JobStop {
     pub job: JobKey,
     pub method: StopMethod,
+    /// When the job was stopped, and by whom.
     pub act: IdleAct,
     /// How many allocations the job had wanted, if it is a service or a system job and the evidence shows that.
     pub wanted: Option<i64>,
@@ -23,9 +24,10 @@ pub(crate) struct JobStop {
     pub until: Option<Mark>,
 }
 
-/// Finds the stops in the record of health, whether a replay or a ledger has it.
+/// Collects the stops from the changes of each job's status, whether a replay or a ledger gives those.
 #[derive(Default)]
 pub(crate) struct StopLog {
+    /// How many allocations each job wanted when it was last active.
     wanted: HashMap<JobKey, i64>,
     /// A job that was stopped and then purged has two stops, which end together.
     open: HashMap<JobKey, Vec<JobStop>>,
@@ -33,6 +35,7 @@ pub(crate) struct StopLog {
 }
 
 impl StopLog {
+    /// Takes the current status of a job that an entry or a snapshot may have changed.
     pub fn examine(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
         let CheckTarget::Job(key) = target else { return };
         match cluster.state.job(key).filter(|job| !job.stop && !derive::has_only_zeros(job)) {
@@ -44,15 +47,21 @@ impl StopLog {
         }
     }
 
+    /// Takes a job that wants allocations, which ends its open stops.
     pub fn note_active(&mut self, job: &JobKey, at: Mark, wanted: Option<i64>) {
-        self.wanted.extend(wanted.map(|wanted| (job.clone(), wanted)));
+        if let Some(wanted) = wanted {
+            self.wanted.insert(job.clone(), wanted);
+        }
         let stops = self.open.remove(job).unwrap_or_default();
         self.ended.extend(stops.into_iter().map(|stop| JobStop { until: Some(at), ..stop }));
     }
 
-    /// The stops of single runs do not count.
+    /// Takes a job that wants nothing, and begins a stop if somebody made it so. The stops of single runs do not count.
     pub fn note_idle(&mut self, job: &JobKey, status: HealthStatus) {
-        let (HealthStatus::Idle(idle), None) = (status, parent_by_name(job)) else { return };
+        let HealthStatus::Idle(idle) = status else { return };
+        if parent_by_name(job).is_some() {
+            return;
+        }
         let method = match idle.reason {
             IdleReason::Stopped => StopMethod::Stopped,
             IdleReason::Purged => StopMethod::Purged,

@@ -24,6 +24,7 @@ impl StopFinder {
     /// Ends the open stops of the act's job if the act starts it again, and begins a stop if the act is one. It ignores
     /// child jobs, and begins no stop in an examined entry, because the doctor finds those.
     pub fn note(&mut self, act: &Act, is_unexamined: bool) {
+        // An entry whose index the cluster has reused, as after a rebuild, is not part of its present history.
         if act.validity > ActValidity::Unproven {
             return;
         }
@@ -111,7 +112,8 @@ fn end_of_scaling_to_zero(stop: &ReportStop, action: &JobAction, at: Mark) -> St
     StopEnd::Open
 }
 
-/// `counts` is empty if the request kept the counts that the job had.
+/// Returns whether a request with these counts has ended the stop. `counts` is empty if the request kept the counts
+/// that the job had.
 fn end_by_counts(stop: &ReportStop, counts: &[GroupCount], at: Mark) -> StopEnd {
     match counts.iter().filter(|group| has_group(stop, &group.name)).map(|group| group.count).max() {
         Some(1..) => StopEnd::Started(at),
@@ -120,6 +122,7 @@ fn end_by_counts(stop: &ReportStop, counts: &[GroupCount], at: Mark) -> StopEnd 
     }
 }
 
+/// Returns true if the stop includes this group. A stop without a list of groups includes all.
 fn has_group(stop: &ReportStop, name: &str) -> bool {
     stop.groups.is_empty() || stop.groups.iter().any(|group| group == name)
 }
