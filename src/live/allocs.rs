@@ -17,7 +17,7 @@ use super::failure::{LiveError, none_if};
 use super::jobs::{JobSpecs, VersionSpec};
 use super::lists::{JobLists, ListedAlloc, ListedDeployment, OfJob};
 use super::{LivePurpose, ReadPlan};
-use crate::cluster::health::traces::alloc_with_node_count;
+use crate::cluster::health::traces::{PlacedAlloc, alloc_with_node_count};
 use crate::cluster::model::outline::GroupOutline;
 use crate::cluster::model::statuses::DesiredStatus;
 use crate::evidence::answers::{AnsweredState, EncodedFields};
@@ -180,7 +180,17 @@ fn node_counter<'l>(lists: &'l JobLists, plan: &ReadPlan<'_>) -> Option<&'l str>
         return None;
     }
     let allocs = lists.allocs.iter().filter(|alloc| alloc.job() == job.key());
-    alloc_with_node_count(allocs, |alloc| (Index(alloc.create_index), &alloc.id)).map(|alloc| &*alloc.id)
+    alloc_with_node_count(allocs).map(|alloc| &*alloc.id)
+}
+
+impl PlacedAlloc for ListedRow<ListedAlloc> {
+    fn create_index(&self) -> Index {
+        Index(self.create_index)
+    }
+
+    fn id_text(&self) -> String {
+        self.id.to_string()
+    }
 }
 
 /// Adds every listed allocation to `state`, and returns the running ones whose health checks are to be read.

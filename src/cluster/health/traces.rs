@@ -6,6 +6,7 @@
 //! adds what the record has seen itself, and gives each group one [`GroupPast`].
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -99,13 +100,26 @@ impl VacantSlots {
     }
 }
 
-/// Returns the newest of a job's allocations, whose placement metrics have the latest count of the job's nodes. `key`
-/// gives the index that created an allocation, and its ID. The reader of a running cluster must choose the same one.
-pub(crate) fn alloc_with_node_count<A, I: Ord>(
-    allocs: impl Iterator<Item = A>,
-    key: impl Fn(&A) -> (Index, I),
-) -> Option<A> {
-    allocs.max_by_key(key)
+/// An allocation as a state has it, or as a running cluster lists it.
+pub(crate) trait PlacedAlloc {
+    fn create_index(&self) -> Index;
+    fn id_text(&self) -> String;
+}
+
+impl PlacedAlloc for Arc<Alloc> {
+    fn create_index(&self) -> Index {
+        self.indexes.create
+    }
+
+    fn id_text(&self) -> String {
+        self.id.to_string()
+    }
+}
+
+/// Returns the newest of a job's allocations, whose placement metrics have the latest count of the job's nodes. The
+/// reader of a running cluster fetches the whole row of only this one, so both must choose alike, also among equals.
+pub(crate) fn alloc_with_node_count<'a, A: PlacedAlloc>(allocs: impl Iterator<Item = &'a A>) -> Option<&'a A> {
+    allocs.max_by_key(|alloc| (alloc.create_index(), alloc.id_text()))
 }
 
 #[derive(Clone, Copy)]
@@ -131,8 +145,7 @@ impl HealthRecord {
         }
         // Version 0 needs no count of nodes, because no failure can belong to an older version.
         if lacks_only_nodes(job, state.coverage()) && job.version > 0 {
-            let newest =
-                alloc_with_node_count(state.allocs_of(&job.key), |row| (row.indexes.create, row.id.to_string()));
+            let newest = alloc_with_node_count(state.allocs_of(&job.key));
             self.job_mut(&job.key).available_nodes = newest.and_then(|row| stored.available_nodes(row.origin));
         }
     }
