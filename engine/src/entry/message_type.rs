@@ -11,7 +11,7 @@ use crate::types::Version;
 /// The largest number of a message type. The top bit of the type byte is the ignore flag.
 pub const MAX_NUMBER: u8 = 127;
 
-/// The numbers of the types that are recognised without decoding the message.
+/// The numbers of the types that are recognised without decoding the message (docs/nomad/fsm.md 1).
 #[doc(hidden)]
 pub mod numbers {
     pub const NODE_REGISTER: u8 = 0;
@@ -26,17 +26,41 @@ pub mod numbers {
     pub const VAULT_ACCESSOR_REGISTER: u8 = 11;
     pub const VAULT_ACCESSOR_DEREGISTER: u8 = 12;
     pub const PLAN: u8 = 13;
+    pub const DEPLOYMENT_STATUS: u8 = 14;
+    pub const DEPLOYMENT_PROMOTE: u8 = 15;
+    pub const DEPLOYMENT_ALLOC_HEALTH: u8 = 16;
+    pub const DEPLOYMENT_DELETE: u8 = 17;
+    pub const JOB_STABILITY: u8 = 18;
+    pub const ACL_TOKEN_UPSERT: u8 = 21;
+    pub const ACL_TOKEN_BOOTSTRAP: u8 = 23;
     pub const AUTOPILOT: u8 = 24;
+    pub const JOB_BATCH_DEREGISTER: u8 = 26;
+    pub const DESIRED_TRANSITION: u8 = 27;
+    pub const BATCH_NODE_DRAIN: u8 = 29;
     pub const SCHEDULER_CONFIG: u8 = 30;
+    pub const CLUSTER_METADATA: u8 = 32;
     pub const SI_ACCESSOR_REGISTER: u8 = 33;
     pub const SI_ACCESSOR_DEREGISTER: u8 = 34;
+    pub const CSI_VOLUME_REGISTER: u8 = 35;
+    pub const CSI_VOLUME_DEREGISTER: u8 = 36;
+    pub const CSI_VOLUME_CLAIM: u8 = 37;
     pub const SCALING_EVENT: u8 = 38;
+    pub const CSI_VOLUME_CLAIM_BATCH: u8 = 39;
     pub const EVENT_SINK_UPSERT: u8 = 41;
     pub const EVENT_SINK_DELETE: u8 = 42;
     pub const EVENT_SINK_PROGRESS: u8 = 43;
     pub const ONE_TIME_TOKEN_UPSERT: u8 = 44;
+    pub const SERVICE_UPSERT: u8 = 47;
+    pub const SERVICE_DELETE_BY_ID: u8 = 48;
+    pub const SERVICE_DELETE_BY_NODE: u8 = 49;
+    pub const VARIABLE_APPLY: u8 = 50;
     pub const ROOT_KEY_META: u8 = 51;
     pub const VERSION_TAG: u8 = 61;
+    pub const NAMESPACE_UPSERT: u8 = 64;
+    pub const NAMESPACE_DELETE: u8 = 65;
+    pub const HOST_VOLUME_REGISTER: u8 = 75;
+    pub const HOST_VOLUME_DELETE: u8 = 76;
+    pub const VOLUME_CLAIM_DELETE: u8 = 77;
 }
 
 /// The lowest type of Nomad Enterprise's own snapshot records (docs/nomad/fsm.md 5).

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::audit::finding::{Cause, Rule};
 use crate::audit::mechanism::Mechanism;
 use crate::cluster::acts::senders::TokenOwner;
-use crate::entry::message_type::short;
+use crate::entry::message_type::{number_of, numbers};
 use crate::evidence::coverage::PartialSource;
 use crate::fsm::row::Alloc;
 use crate::replay::clock::EntryRef;
@@ -89,7 +89,7 @@ pub(crate) fn of(mechanism: impl Into<Mechanism>, at: &EntryRef, job: Option<&Jo
 
 /// Returns true if the entry is a garbage collection of jobs. Its type decides, so this also works for stored causes.
 pub(crate) fn is_collection(at: &EntryRef) -> bool {
-    short(&at.entry) == "JobBatchDeregister"
+    number_of(&at.entry) == Some(numbers::JOB_BATCH_DEREGISTER)
 }
 
 /// Returns a phrase such as `2 too low`.

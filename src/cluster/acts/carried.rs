@@ -7,28 +7,15 @@ use std::borrow::Cow;
 
 use super::{EntryType, Facts, JobFact};
 use crate::entry::body::restart::{JobRestart, is_its_shape};
-use crate::entry::message_type::numbers::{EVAL_DELETE, JOB_DEREGISTER, NODE_REGISTER, SCALING_EVENT, VERSION_TAG};
+use crate::entry::message_type::numbers::{
+    BATCH_NODE_DRAIN, CSI_VOLUME_CLAIM, CSI_VOLUME_CLAIM_BATCH, CSI_VOLUME_REGISTER, DESIRED_TRANSITION, EVAL_DELETE,
+    HOST_VOLUME_REGISTER, JOB_BATCH_DEREGISTER, JOB_DEREGISTER, JOB_STABILITY, NAMESPACE_DELETE, NAMESPACE_UPSERT,
+    NODE_REGISTER, SCALING_EVENT, SERVICE_UPSERT, SI_ACCESSOR_DEREGISTER, SI_ACCESSOR_REGISTER, VARIABLE_APPLY,
+    VAULT_ACCESSOR_DEREGISTER, VAULT_ACCESSOR_REGISTER, VERSION_TAG,
+};
 use crate::entry::wire::Wire;
 use crate::evidence::msgpack::{DecodeError, Reader, Result, Token};
 use crate::evidence::{LogType, Record};
-
-// These message types have no name in `message_type::numbers` (`docs/nomad/fsm.md` 1).
-const VAULT_ACCESSOR_REGISTER: u8 = 11;
-const VAULT_ACCESSOR_DEREGISTER: u8 = 12;
-const JOB_STABILITY: u8 = 18;
-const JOB_BATCH_DEREGISTER: u8 = 26;
-const DESIRED_TRANSITION: u8 = 27;
-const BATCH_NODE_DRAIN: u8 = 29;
-const SI_ACCESSOR_REGISTER: u8 = 33;
-const SI_ACCESSOR_DEREGISTER: u8 = 34;
-const CSI_VOLUME_REGISTER: u8 = 35;
-const CSI_VOLUME_CLAIM: u8 = 37;
-const CSI_VOLUME_CLAIM_BATCH: u8 = 39;
-const SERVICE_UPSERT: u8 = 47;
-const VARIABLE_APPLY: u8 = 50;
-const NAMESPACE_UPSERT: u8 = 64;
-const NAMESPACE_DELETE: u8 = 65;
-const HOST_VOLUME_REGISTER: u8 = 75;
 
 /// Returns the facts of an entry, and the error if its body could not be read to the end.
 ///

@@ -11,6 +11,7 @@ use super::Configuration;
 use crate::cluster::acts::servers;
 use crate::entry::body::cluster::ClusterMetadata;
 use crate::entry::message::Message;
+use crate::entry::message_type::numbers::{AUTOPILOT, CLUSTER_METADATA, SCHEDULER_CONFIG};
 use crate::entry::wire::Wire;
 use crate::evidence::configuration::Server;
 use crate::evidence::msgpack::Reader;
@@ -20,11 +21,10 @@ use crate::evidence::{DamageKind, Evidence, EvidenceError, LogType, Record, Scan
 use crate::replay::committed;
 use crate::types::{Index, Term};
 
-/// The message types Autopilot and SchedulerConfig. Every new cluster of one version writes the same defaults.
-const DEFAULT_SETTINGS: [u8; 2] = [24, 30];
+/// Every new cluster of one version writes the same defaults in the messages of these types.
+const DEFAULT_SETTINGS: [u8; 2] = [AUTOPILOT, SCHEDULER_CONFIG];
 
-/// The message type ClusterMetadata, and the type of its record in a snapshot (docs/nomad/storage.md 6.3).
-const CLUSTER_MESSAGE: u8 = 32;
+/// The type of the snapshot record that has the cluster's ID (docs/nomad/storage.md 6.3).
 const CLUSTER_RECORD: u8 = 14;
 
 pub struct ServerLog {
@@ -220,7 +220,9 @@ impl<'g> ComparedServer<'g> {
                         entries += 1;
                         let content = Content::of(&record, store);
                         // Only the first such entry takes effect, so it counts only if no earlier entry is missing.
-                        if content.message == Some(CLUSTER_MESSAGE) && cluster_id.is_none() && record.index.0 == entries
+                        if content.message == Some(CLUSTER_METADATA)
+                            && cluster_id.is_none()
+                            && record.index.0 == entries
                         {
                             cluster_id = ClusterId::set_by(&record);
                         }

@@ -9,11 +9,12 @@ use super::known::tokens_of;
 use super::{Condition, EntryType, Filter, Key, TOKENLESS_SENDERS, Value, carried};
 use crate::cluster::acts::ActReader;
 use crate::cluster::acts::senders::{Sender, Senders, is_internal, token};
+use crate::entry::message_type::numbers::{ACL_TOKEN_BOOTSTRAP, ACL_TOKEN_UPSERT};
 use crate::evidence::Record;
 use crate::types::Index;
 
-pub(super) const TOKEN_UPSERT: EntryType = EntryType::Command(21);
-pub(super) const TOKEN_BOOTSTRAP: EntryType = EntryType::Command(23);
+pub(super) const TOKEN_UPSERT: EntryType = EntryType::Command(ACL_TOKEN_UPSERT);
+pub(super) const TOKEN_BOOTSTRAP: EntryType = EntryType::Command(ACL_TOKEN_BOOTSTRAP);
 
 /// The secret of an ACL token, as the evidence spells it.
 #[derive(Clone, Debug)]

@@ -11,6 +11,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 use crate::entry::encode;
+use crate::entry::message_type::numbers::JOB_BATCH_DEREGISTER;
 use crate::entry::message_type::{MAX_NUMBER, MessageTypes};
 use crate::error::Error;
 use crate::evidence::{Evidence, EvidenceError, Log, LogLayer, LogSink, LogType, Record, Scanned};
@@ -18,7 +19,6 @@ use crate::replay::notes::Notes;
 use crate::types::{Index, IndexSpan, Position, Term};
 
 const IGNORE_FLAG: u8 = 0x80;
-const BATCH_DEREGISTER: u8 = 26;
 
 /// The one byte that msgpack never uses.
 const UNDECODABLE: u8 = 0xc1;
@@ -152,7 +152,7 @@ impl JsonLine {
             data.extend(self.value("Error").map(|_| UNDECODABLE));
             return Ok(data);
         };
-        data.extend_from_slice(if number == BATCH_DEREGISTER { BATCH_BODY } else { EMPTY_BODY });
+        data.extend_from_slice(if number == JOB_BATCH_DEREGISTER { BATCH_BODY } else { EMPTY_BODY });
         encoded(&data, body)
     }
 }

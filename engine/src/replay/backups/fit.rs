@@ -11,15 +11,13 @@ use std::ops::{ControlFlow, RangeInclusive};
 use jiff::{SignedDuration, Timestamp};
 
 use crate::entry::message::Message;
+use crate::entry::message_type::numbers::CLUSTER_METADATA;
 use crate::entry::split;
 use crate::evidence::msgpack::Reader;
 use crate::evidence::snapshot::Snapshot;
 use crate::evidence::{Evidence, EvidenceError, LogType, Record};
 use crate::replay::clock::{taken_at, time_words};
 use crate::types::{Index, Position};
-
-/// The type of the message that gives a cluster its ID.
-const CLUSTER_MESSAGE: u8 = 32;
 
 /// The types of a snapshot's records (`docs/nomad/fsm.md` 5).
 const INDEX_RECORD: u8 = 2;
@@ -236,7 +234,7 @@ impl<'e> LogOutline<'e> {
 }
 
 fn cluster_id_in(record: &Record<'_>) -> Option<String> {
-    if record.kind != LogType::Command || split(record.data)?.kind != CLUSTER_MESSAGE {
+    if record.kind != LogType::Command || split(record.data)?.kind != CLUSTER_METADATA {
         return None;
     }
     match Message::read(record.data)? {

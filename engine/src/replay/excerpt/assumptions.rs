@@ -8,6 +8,7 @@ use super::parents::ParentSurvey;
 use crate::entry::body::job::JobBody;
 use crate::entry::body::misc::NamedBody;
 use crate::entry::message::Message;
+use crate::entry::message_type::numbers::JOB_REGISTER;
 use crate::entry::wire::{Wire, wire_struct};
 use crate::error::Error;
 use crate::evidence::excerpt::{ASSUMED_ROWS, Excerpt, ExcerptLayer, UnseenElection};
@@ -19,9 +20,6 @@ use crate::fsm::rules::Rules;
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
 use crate::types::{Index, JobKey, LaunchKind, Position, Term};
-
-/// Every payload begins with a message type. The payload with the assumed rows uses that of a job's registration.
-const JOB_REGISTER: u8 = 4;
 
 wire_struct! {
     /// The body at [`ASSUMED_ROWS`].
@@ -36,6 +34,7 @@ wire_struct! {
 pub(super) fn find(log: &dyn Log) -> Result<ExcerptLayer, Error> {
     let mut survey = ExcerptSurvey::new();
     log.entries(Index(1)..=Index(u64::MAX), &mut |record| survey.add(&record))?;
+    // Every payload begins with a message type. The payload with the assumed rows uses that of a job's registration.
     let mut assumed_rows = vec![JOB_REGISTER];
     encode(survey.assumed_rows().to_string().as_bytes(), false, &mut assumed_rows)
         .map_err(|error| Error::Internal(error.to_string()))?;

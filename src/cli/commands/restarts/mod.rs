@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use raftscope::audit::words::job_name;
 use raftscope::cluster::words::times;
 use raftscope::entry::message_type::numbers;
+use raftscope::entry::message_type::numbers::DESIRED_TRANSITION;
 use raftscope::query::filter::{EntryType, Facts, JobFact};
 use raftscope::query::restarts::json::SCHEMA_VERSION;
 use raftscope::query::restarts::listing::{ListedRestart, RestartList, RestartLister};
@@ -34,9 +35,6 @@ use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
 mod follow;
-
-/// The message type that changes the desired transition of allocations, as `nomad alloc stop` does.
-const DESIRED_TRANSITION: u8 = 27;
 
 const BELOW: Field<ListedRestart> = Field::text("Below", "below").shown(|listed| {
     let Some(Below { threshold, longest, .. }) = listed.restart.below else { return "-".into() };

@@ -24,7 +24,10 @@ use super::{EntryType, Facts, JobFact, carried};
 use crate::cluster::acts::decode;
 use crate::entry::message::Message;
 use crate::entry::message_type::numbers::{
-    ALLOC_UPDATE, CLIENT_UPDATE, EVAL_DELETE, EVAL_UPDATE, JOB_DEREGISTER, JOB_REGISTER, NODE_STATUS, PLAN, RECONCILE,
+    ALLOC_UPDATE, CLIENT_UPDATE, CSI_VOLUME_CLAIM, CSI_VOLUME_DEREGISTER, DEPLOYMENT_ALLOC_HEALTH, DEPLOYMENT_DELETE,
+    DEPLOYMENT_PROMOTE, DEPLOYMENT_STATUS, DESIRED_TRANSITION, EVAL_DELETE, EVAL_UPDATE, HOST_VOLUME_DELETE,
+    JOB_BATCH_DEREGISTER, JOB_DEREGISTER, JOB_REGISTER, NODE_STATUS, PLAN, RECONCILE, SERVICE_DELETE_BY_ID,
+    SERVICE_DELETE_BY_NODE, SERVICE_UPSERT, VOLUME_CLAIM_DELETE,
 };
 use crate::evidence::msgpack::DecodeError;
 use crate::evidence::{Evidence, EvidenceError, Record};
@@ -39,21 +42,6 @@ use survey::JobSurvey;
 
 /// The owners of at least this many deleted rows are remembered. The limit bounds the memory of `--follow`.
 const REMEMBERED_ROWS: usize = 100_000;
-
-// These are the numbers of the message types that only the attribution needs (docs/nomad/fsm.md 1).
-const DEPLOYMENT_STATUS: u8 = 14;
-const DEPLOYMENT_PROMOTE: u8 = 15;
-const DEPLOYMENT_ALLOC_HEALTH: u8 = 16;
-const DEPLOYMENT_DELETE: u8 = 17;
-const JOB_BATCH_DEREGISTER: u8 = 26;
-const DESIRED_TRANSITION: u8 = 27;
-const CSI_VOLUME_DEREGISTER: u8 = 36;
-const CSI_VOLUME_CLAIM: u8 = 37;
-const SERVICE_UPSERT: u8 = 47;
-const SERVICE_DELETE_BY_ID: u8 = 48;
-const SERVICE_DELETE_BY_NODE: u8 = 49;
-const HOST_VOLUME_DELETE: u8 = 76;
-const VOLUME_CLAIM_DELETE: u8 = 77;
 
 /// An entry with the jobs that it belongs to.
 pub struct AttributedEntry<'a> {
