@@ -146,11 +146,34 @@ fn blank_ending(ending: &mut RunEnding, nanos: &mut Option<i64>) {
     }
 }
 
-/// The message of a failed start can have IDs and times in it.
 fn blank_issue(issue: &mut TaskIssue) {
-    if let TaskIssue::NotStarted { message, .. } = issue {
-        *message = None;
+    if let Some(message) = issue.message_mut() {
+        *message = error_pattern(message);
     }
+}
+
+/// Returns an error without what differs between its repeats: IDs, times, addresses and other numbers. A number of up
+/// to three digits that stands alone stays, because it is usually a status code. So does an image, which is in
+/// backticks.
+fn error_pattern(message: &str) -> String {
+    let is_kept = |word: &str| {
+        let core = word.trim_matches(|letter: char| ",.:;()".contains(letter));
+        core.starts_with('`') || (core.len() <= 3 && core.bytes().all(|byte| byte.is_ascii_digit()))
+    };
+    let varies = |part: &str| {
+        part.contains(|letter: char| letter.is_ascii_digit())
+            || (part.len() >= 8 && part.bytes().all(|byte| byte.is_ascii_hexdigit()))
+    };
+    let mut parts = Vec::new();
+    for word in message.split_whitespace() {
+        if is_kept(word) {
+            parts.push(word);
+        } else {
+            let names = word.split(|letter: char| !letter.is_alphanumeric() && letter != '-');
+            parts.extend(names.filter(|name| !name.is_empty() && !varies(name)));
+        }
+    }
+    parts.join(" ")
 }
 
 fn blank_eval(action: &mut EvalAction) {
@@ -186,5 +209,33 @@ fn blank_shortfall(shortfall: &mut ShortfallSummary) -> Option<ActInstance> {
         | ShortfallCause::Restart(id)
         | ShortfallCause::End(id)
         | ShortfallCause::FailedChecks(id) => instance(InstanceKind::Allocation, std::mem::take(id)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::error_pattern;
+
+    #[test]
+    fn errors_are_repeats_only_if_they_differ_in_ids_times_and_addresses() {
+        for (first, second, are_repeats) in [
+            ("read tcp 10.0.0.1:40112->10.0.0.9:443: reset", "read tcp 10.0.3.7:51870->10.0.0.9:443: reset", true),
+            (
+                "open /alloc/7bf19917-abcd-4e01-8a6f-0123456789ab/x",
+                "open /alloc/0c1d2e3f-1234-4e01-bbbb-ffffffffffff/x",
+                true,
+            ),
+            (
+                "container deadbeef exited at 11:04:38 after 1.5s",
+                "container 90092d9e exited at 11:05:14 after 12s",
+                true,
+            ),
+            ("Failed to pull `web:1`: manifest unknown", "Failed to pull `web:1`: connection refused", false),
+            ("Failed to pull `web:1`: manifest unknown", "Failed to pull `web:2`: manifest unknown", false),
+            ("bad response code: 503", "bad response code: 403", false),
+            ("open /alloc/7bf19917/a.conf: denied", "open /alloc/7bf19917/b.conf: denied", false),
+        ] {
+            assert_eq!(error_pattern(first) == error_pattern(second), are_repeats, "{first} / {second}");
+        }
     }
 }
