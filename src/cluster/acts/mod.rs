@@ -37,6 +37,7 @@ pub(crate) mod revealed_values;
 pub(crate) mod secrets;
 pub(crate) mod senders;
 pub(crate) mod servers;
+pub(crate) mod stops;
 pub(crate) mod storage;
 mod subject;
 mod summary;

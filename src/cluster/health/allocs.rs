@@ -12,20 +12,22 @@ use serde::{Deserialize, Serialize};
 use super::Mark;
 use super::counts::AllocPhase;
 use super::live_checks::{AllocChecks, CheckHealth};
-use super::nodes::NodeTransitionKind;
+use super::losses::LossKind;
 use super::recount::is_finished_run;
+use super::stops::MigrationMark;
 use super::stored::{StoredValue, StoredValues, read_at};
 use super::tasks::{EventContext, TrackedTask};
 use super::thresholds::UNRELATED_FAILURES;
 use super::{HealthRecord, TrackedRequest};
 use crate::cluster::acts::issue::TaskIssue;
+use crate::cluster::acts::stops::StopReason;
 use crate::cluster::acts::tasks::{ClientMessage, TaskWait};
 use crate::cluster::model::LifecyclePhase;
 use crate::cluster::model::needs::{GroupNeeds, JobNeeds};
 use crate::cluster::model::replacements::{is_withdrawn, kept_original};
 use crate::cluster::model::settings::DEFAULT_HEALTHY_DEADLINE;
 use crate::cluster::model::statuses::{ClientStatus, DeploymentStatus, HasAllocStatus, HasStatus};
-use crate::entry::body::alloc::{AllocBody, ApplyPlanResults, DesiredTransitions};
+use crate::entry::body::alloc::{AllocBody, ApplyPlanResults};
 use crate::entry::body::details::{AllocDetails, RescheduleTracker};
 use crate::entry::body::task_events::AllocTasks;
 use crate::fsm::id::{Id, Word};
@@ -42,6 +44,12 @@ pub struct TrackedAlloc {
     pub changed: Mark,
     /// When the scheduler told it to stop.
     pub stopped: Option<Mark>,
+    /// Why the scheduler did so.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stop_reason: Option<StopReason>,
+    /// The drain or the request that marked it for migration before that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub migration: Option<Box<MigrationMark>>,
     /// When it became part of its deployment, if that was after it was placed.
     pub updated: Option<Mark>,
     /// When its client first called it healthy.
@@ -65,8 +73,12 @@ pub struct TrackedAlloc {
     pub began_working: Index,
     /// When it last stopped working; `None` if it works, or never has.
     pub interrupted: Option<Mark>,
-    /// A drain has marked it for migration.
-    pub is_drained: bool,
+    /// Why it last stopped working, as that was known at the time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) loss: Option<LossKind>,
+    /// The request to restart it, if that is why it last stopped working. The index is that of the client's report.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restart_request: Option<Box<Mark>>,
     /// Its client has called it unhealthy in its current deployment.
     #[serde(rename = "has_verdict")]
     has_health_report: bool,
@@ -184,6 +196,15 @@ impl TrackedAlloc {
     /// Returns the status that the last plan, report or snapshot gave the allocation.
     pub(super) fn client_status(&self) -> ClientStatus {
         ClientStatus::named(self.status.as_str())
+    }
+
+    /// Notes that the allocation has stopped working, and why. `row` is the allocation at that moment.
+    pub(super) fn note_interruption(&mut self, row: &Alloc, now: Mark) {
+        let loss = LossKind::of(row, self);
+        self.interrupted = Some(now);
+        self.loss = Some(loss);
+        let request = self.tasks.iter().find_map(TrackedTask::requested_restart);
+        self.restart_request = if loss == LossKind::Restart { request.map(Box::new) } else { None };
     }
 
     /// Returns what the client said when it began to stop a task of this allocation.
@@ -424,16 +445,6 @@ impl HealthRecord {
         }
     }
 
-    /// Marks the allocations that a drain migrates, because the plan that stops them does not name the drain.
-    pub(super) fn note_transitions(&mut self, transitions: &DesiredTransitions<'_>) {
-        let is_drain = transitions.evals.iter().any(|eval| eval.triggered_by == "node-drain");
-        for (id, _) in &transitions.allocs.0 {
-            if let Some(tracked) = self.allocs.get_mut(&Id::new(id)) {
-                tracked.is_drained |= is_drain;
-            }
-        }
-    }
-
     /// Without a state, nothing shows the job of most allocations, so they are all tracked.
     fn tracks_alloc(&self, id: &str, state: Option<&State>) -> bool {
         state.is_none_or(|state| state.alloc(&Id::new(id)).is_some_and(|alloc| self.tracks_job(&alloc.job_key)))
@@ -446,7 +457,7 @@ impl HealthRecord {
                 continue;
             }
             let tracked = self.allocs.entry(Id::new(&body.id)).or_default();
-            tracked.stopped.get_or_insert(now);
+            tracked.note_stop(body, now, request.state);
             tracked.set_status(&body.client_status, now);
         }
         for body in plan.updated.iter().chain(&plan.allocs) {
@@ -551,20 +562,11 @@ impl HealthRecord {
             if alloc.client_status() == ClientStatus::Failed && alloc.job.as_ref().is_some_and(|job| !job.system) {
                 last_failed.insert(slot, &alloc.id);
             }
-            let is_drained = self.is_migrated_by_drain(alloc);
             let tracked = self.insert_alloc(alloc.id.clone(), previous, placed);
-            tracked.is_drained |= is_drained;
             tracked.load_row(alloc, &value, &details, stored);
+            self.load_stop(alloc, &value, state);
             self.doubt_first_failures(&alloc.id, &details.reschedules);
             self.continue_failures(&alloc.id, &alloc.previous);
         }
-    }
-
-    /// Returns true if an allocation in a snapshot is marked for migration, and its node's last drain began between
-    /// its placement and its last change.
-    fn is_migrated_by_drain(&self, alloc: &Alloc) -> bool {
-        let drain = self.nodes.get(&alloc.node_id).and_then(|node| node.last(&[NodeTransitionKind::DrainStarted]));
-        alloc.transition.migrate == Some(true)
-            && drain.is_some_and(|drain| (alloc.indexes.create..=alloc.indexes.modify).contains(&drain.at.index))
     }
 }

@@ -9,6 +9,7 @@ use super::counts::{AllocPhase, JobAllocs};
 use super::series::EventSeries;
 use super::thresholds::REPEATED_LOSSES;
 use crate::cluster::acts::issue::TaskIssue;
+use crate::cluster::acts::stops::StopReason;
 use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
@@ -39,6 +40,21 @@ pub enum LossKind {
 }
 
 impl LossKind {
+    /// Says why an allocation does not work in its present state.
+    pub(super) fn of(alloc: &Alloc, tracked: &TrackedAlloc) -> Self {
+        match (alloc.client_status(), tracked.stop_reason) {
+            (ClientStatus::Lost | ClientStatus::Disconnected, _) => LossKind::LostNode,
+            (ClientStatus::Failed, _) => LossKind::Failure,
+            (_, Some(StopReason::Preemption)) => LossKind::Preemption,
+            (_, Some(StopReason::Drain)) => LossKind::Drain,
+            (_, Some(StopReason::Request | StopReason::Migration)) => LossKind::Request,
+            _ if tracked.phase == Some(AllocPhase::Unhealthy) => LossKind::FailedChecks,
+            _ if !alloc.is_terminal() => LossKind::Restart,
+            _ if alloc.is_server_terminal() => LossKind::Update,
+            _ => LossKind::End,
+        }
+    }
+
     /// Returns true if the allocation was stopped on purpose, so that another could take its place.
     pub fn is_planned(self) -> bool {
         matches!(self, LossKind::Drain | LossKind::Request | LossKind::Update)
@@ -46,18 +62,11 @@ impl LossKind {
 }
 
 impl Loss {
-    /// Says why an allocation no longer works.
+    /// Says why an allocation no longer works. If the record saw it stop working, the reason is that of that moment.
     pub fn of(alloc: &Alloc, tracked: &TrackedAlloc) -> Self {
-        let kind = match alloc.client_status() {
-            ClientStatus::Lost | ClientStatus::Disconnected => LossKind::LostNode,
-            ClientStatus::Failed => LossKind::Failure,
-            _ if !alloc.preempted_by.is_empty() => LossKind::Preemption,
-            _ if tracked.phase == Some(AllocPhase::Unhealthy) => LossKind::FailedChecks,
-            _ if !alloc.is_terminal() => LossKind::Restart,
-            _ if tracked.is_drained => LossKind::Drain,
-            _ if alloc.transition.migrate == Some(true) => LossKind::Request,
-            _ if alloc.is_server_terminal() => LossKind::Update,
-            _ => LossKind::End,
+        let kind = match tracked.loss {
+            Some(kind) if tracked.interrupted.is_some() => kind,
+            _ => LossKind::of(alloc, tracked),
         };
         let is_of_node = matches!(kind, LossKind::Drain | LossKind::LostNode);
         Loss { kind, object: if is_of_node { &alloc.node_id } else { &alloc.id }.clone() }

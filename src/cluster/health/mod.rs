@@ -5,6 +5,7 @@
 //!
 //! - `tasks.rs` and `allocs.rs` follow each task and allocation through the reports of its client.
 //!   `live_checks.rs` adds the results of health checks, if a running cluster has given them.
+//! - `stops.rs` records why an allocation was told to stop.
 //! - `track_record.rs` decides whether they have worked.
 //! - `counts.rs` counts them for each group, and `recount.rs` keeps those counts up to date.
 //! - `timeline/` keeps the counts over time, and derives outages from them. `outages.rs` gives it its steps,
@@ -49,6 +50,7 @@ pub mod rollouts;
 pub mod run_tally;
 pub mod runs;
 pub mod series;
+pub mod stops;
 pub mod stored;
 pub mod tasks;
 pub mod thresholds;

@@ -178,7 +178,7 @@ impl HealthRecord {
                 tracked.began_working = now.index;
             }
             _ if new != before && matches!(before, Some(AllocPhase::Working | AllocPhase::Unhealthy)) => {
-                tracked.interrupted = Some(now);
+                tracked.note_interruption(row, now);
                 note_loss(&mut tracked_job.allocs, row, tracked, job, now);
             }
             _ => {}

@@ -259,7 +259,7 @@ impl HealthRecord {
             ClientStatus::Complete if !tracked.was_killed(alloc.was_told_to_stop) => RunOutcome::Succeeded,
             ClientStatus::Complete => RunOutcome::Killed(match alloc.preemption {
                 Some(preemption) => preemption,
-                None if tracked.is_drained => KillReason::Drain(self.node_name(alloc.node)),
+                None if tracked.is_drained() => KillReason::Drain(self.node_name(alloc.node)),
                 None => KillReason::Stop,
             }),
             _ => return None,

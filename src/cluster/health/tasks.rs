@@ -68,6 +68,9 @@ pub struct TrackedTask {
     clock: ClientClock,
     /// When the task was last started, in nanoseconds by the client's clock.
     started: i64,
+    /// When the client last ended a run for a restart or a stop, in nanoseconds by its own clock.
+    #[serde(default)]
+    interrupted: i64,
     /// The last signal that the client has sent to the task.
     signal: Option<Box<Signal>>,
     /// The restart by a template that began the current run.
@@ -307,6 +310,13 @@ impl TrackedTask {
         }
     }
 
+    /// Returns when somebody asked for the restart that is under way, if anybody did. The time is that of the client's
+    /// event, because a `shutdown_delay` holds back the report.
+    pub(super) fn requested_restart(&self) -> Option<Mark> {
+        let trigger = self.trigger.as_ref().filter(|trigger| trigger.reason == RestartReason::Request)?;
+        Some(Mark { time: Mark::at(trigger.at.index, self.clock.server_time(self.interrupted)).time, ..trigger.at })
+    }
+
     pub fn frequent_restarts(&self) -> Option<&UnrequestedRestarts> {
         // Nomad counts a restart before the task starts again.
         self.restart_history.as_ref()?.frequent(self.restarts.saturating_sub(self.trigger.is_some().into()))
@@ -413,6 +423,7 @@ impl TrackedTask {
                 self.down_since = None;
             }
             TaskStep::Interrupted(interruption) => {
+                self.interrupted = time;
                 self.note_interruption(interruption, attempt, context.at);
             }
             TaskStep::Failed(failure) => {

@@ -70,6 +70,11 @@ impl CauseAct {
             }
             (ActChange::Scaled { changes }, _) => done("scaled", &listed(changes)),
             (ActChange::Stopped, _) => done("stopped", ""),
+            (ActChange::AllocStopped { alloc }, _) => done_to(
+                "stopped",
+                &format!("allocation {alloc} of {object}"),
+                if sender.is_some() { "" } else { " on request" },
+            ),
             (ActChange::Failed, _) => format!("{object} failed"),
             (ActChange::Signalled { task }, _) => format!("task {task} of {object} was sent a signal"),
             (ActChange::Reloaded { task }, _) => format!("a template changed and restarted task {task} of {object}"),

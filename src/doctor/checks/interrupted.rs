@@ -56,7 +56,7 @@ impl Check for Interrupted {
                 last_lost(job, outage).or_else(|| job.allocs().filter(is_back).min_by_key(|alloc| &alloc.row.id));
             let starting = job.starting().find(|alloc| alloc.row.task_group == outage.group);
             let symptom = Interrupted {
-                loss: lost.map(|alloc| Loss::of(alloc.row, alloc.tracked).kind),
+                loss: lost.and_then(CheckedAlloc::known_loss),
                 wait: starting.map(|alloc| AllocWait::of(job, alloc)),
             };
             let evicted = lost.map(|last| evicted_with(job, last)).unwrap_or_default();
@@ -99,7 +99,7 @@ fn last_lost<'e>(job: &CheckedJob<'e>, outage: &GroupOutage) -> Option<CheckedAl
 /// Returns the setting by which a drain or an update stopped the last working allocation of a group.
 pub fn setting_of_loss(job: &CheckedJob<'_>, outage: &GroupOutage) -> Option<DecidingSetting> {
     let last = last_lost(job, outage)?;
-    match Loss::of(last.row, last.tracked).kind {
+    match last.known_loss()? {
         LossKind::Drain => job.setting_of(last, drain_reaction(&evicted_with(job, last))),
         LossKind::Update => job.setting_of_group(job.row, &outage.group, NomadReaction::UpdatesAll),
         _ => None,
@@ -123,7 +123,7 @@ fn evicted_with<'e>(job: &CheckedJob<'e>, last: CheckedAlloc<'e>) -> Vec<Checked
 }
 
 fn drain_reaction(evicted: &[CheckedAlloc<'_>]) -> NomadReaction {
-    let drained: Vec<_> = evicted.iter().filter(|alloc| alloc.tracked.is_drained).collect();
+    let drained: Vec<_> = evicted.iter().filter(|alloc| alloc.tracked.is_drained()).collect();
     let nodes: BTreeSet<_> = drained.iter().map(|alloc| &alloc.row.node_id).collect();
     NomadReaction::Migrates { allocs: drained.len() as i64, nodes: nodes.len() }
 }

@@ -11,9 +11,9 @@ use super::view::ClusterView;
 use crate::cluster::acts::job_changes::JobChange;
 use crate::cluster::acts::node_changes::NodeChange;
 use crate::cluster::acts::operations::Operation;
-use crate::cluster::acts::senders::Sender;
+use crate::cluster::acts::senders::{Sender, sender_words};
 use crate::cluster::health::Mark;
-use crate::cluster::health::acts::{ActReason, ActTarget, Intervention, RecentAct};
+use crate::cluster::health::acts::{ActTarget, Intervention, RecentAct};
 use crate::cluster::health::evals::StatusHold;
 use crate::fsm::table::RowKey;
 use crate::types::{Index, JobKey};
@@ -94,6 +94,10 @@ pub(crate) enum ActChange {
         changes: Vec<JobChange>,
     },
     Stopped,
+    /// Somebody stopped the job's allocation with this short ID.
+    AllocStopped {
+        alloc: String,
+    },
     /// The job failed for an unknown reason.
     Failed,
     /// The task was sent a signal.
@@ -230,6 +234,14 @@ impl ClusterView<'_> {
         }
     }
 
+    /// Returns the name of a sender, followed by its short accessor if another sender has the same name.
+    pub fn name_of(&self, sender: &Sender) -> String {
+        let name = sender.to_string();
+        let distinct = self.senders.namesakes.distinct(&name, sender.accessor());
+        // A token without a name keeps its whole accessor, which is shortened only when it is printed.
+        if distinct == sender_words(&name) { name } else { distinct }
+    }
+
     /// Returns something that happened without a request.
     pub fn event(&self, at: Mark, object: ChangedObject, change: ActChange) -> KnownAct {
         self.act(at, None, object, change)
@@ -238,30 +250,6 @@ impl ClusterView<'_> {
     /// Returns the act that deleted `target`, if the log has it.
     pub fn deletion(&self, target: &ActTarget, object: ChangedObject) -> Option<KnownAct> {
         self.health.acts.deletion(target).map(|act| self.act(act.at, act.by.as_ref(), object, ActChange::Deleted))
-    }
-
-    /// Returns the act that purged or stopped a job, or `None` if the job exists and is not stopped.
-    pub fn job_removal(&self, key: &JobKey) -> Option<KnownAct> {
-        let target = ActTarget::Job(key.clone());
-        let object = ChangedObject::Job(key.clone());
-        let Some(job) = self.state.job(key) else { return self.deletion(&target, object) };
-        if !job.stop {
-            return None;
-        }
-        Some(match self.health.acts.at(&target, job.job_modify_index) {
-            Some(act) => self.act(act.at, act.by.as_ref(), object, ActChange::Stopped),
-            None => {
-                let at = Mark::at(job.job_modify_index, self.health.job(key).submitted.nanos().unwrap_or(0));
-                self.event(at, object, ActChange::Stopped)
-            }
-        })
-    }
-
-    /// Returns the act that stopped a job at this entry, even if the job was purged or collected afterwards.
-    pub fn job_stop_at(&self, key: &JobKey, entry: Index) -> Option<KnownAct> {
-        let act = self.health.acts.at(&ActTarget::Job(key.clone()), entry)?;
-        matches!(act.reason, Some(ActReason::JobStopped))
-            .then(|| self.act(act.at, act.by.as_ref(), ChangedObject::Job(key.clone()), ActChange::Stopped))
     }
 
     /// Returns the act that turned on a switch in the scheduler's configuration. `setting` is the name of the switch.

@@ -11,6 +11,7 @@ use foldhash::HashMap;
 use super::errors::ClientError;
 use super::job::{CheckedAlloc, CheckedJob};
 use super::view::{CheckedNode, ClusterView};
+use crate::cluster::acts::stops::StopReason;
 use crate::cluster::acts::tasks::TaskFailure;
 use crate::cluster::health::Mark;
 use crate::cluster::health::counts::AllocPhase;
@@ -65,7 +66,7 @@ impl<'e> CheckedJob<'e> {
     /// Returns true if the allocation failed, and nothing has taken its place.
     pub fn is_left_failed(&self, alloc: CheckedAlloc<'e>) -> bool {
         // The scheduler stops a failed allocation even if it finds no room for the replacement.
-        let is_stopped = alloc.row.is_server_terminal() && !alloc.row.desired_description.contains("because it failed");
+        let is_stopped = alloc.row.is_server_terminal() && StopReason::stated_in(alloc.row) != StopReason::Reschedule;
         let is_outdated_canary = alloc.is_canary() && alloc.version() < self.row.version;
         alloc.row.client_status() == ClientStatus::Failed
             && !is_stopped

@@ -13,6 +13,7 @@ pub mod refusal;
 pub mod registrations;
 pub mod retries;
 mod room;
+mod stops;
 pub mod storage;
 pub mod targets;
 pub mod track_record;

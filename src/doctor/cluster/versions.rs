@@ -96,12 +96,13 @@ impl<'v> JobVersion<'v> {
         deployments.find_map(|deployment| rollback_target(deployment))
     }
 
-    /// Returns the act that made this version: a registration, a revert, a scaling or an update.
+    /// Returns the act that made this version: a registration, a stop, a revert, a scaling or an update.
     pub fn act(self) -> KnownAct {
         let changes = self.changes(self.cluster().stored.secret_values).unwrap_or_default();
         let is_scaling = !changes.is_empty() && changes.iter().all(|change| matches!(change, JobChange::Count { .. }));
         let change = match (self.number(), self.request().and_then(|act| act.reason.as_ref())) {
             (0, _) => ActChange::Created,
+            _ if self.job().stop => ActChange::Stopped,
             (_, Some(&ActReason::RevertedTo(to))) => ActChange::Reverted { to, changes },
             _ if is_scaling => ActChange::Scaled { changes },
             (version, _) => match self.rolled_back_to() {

@@ -69,7 +69,7 @@ pub fn ending_of<'e>(
                 situation.candidates.push(EndingCandidate::new(restore, EndingEvidence::SetState));
             }
         }
-        (_, CheckTarget::Job(key)) => match cluster.job_removal(key) {
+        (_, CheckTarget::Job(key)) => match objects::last_removal(cluster, key) {
             Some(removal)
                 if removal.index > problem.since.index && (problem.is_outage() || ended.covers(removal.at())) =>
             {

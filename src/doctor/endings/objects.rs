@@ -8,8 +8,10 @@ use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
 use crate::doctor::cluster::nodes::{self, KnownNode};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::versions::VersionHistory;
+use crate::doctor::cluster::view::ClusterView;
 use crate::fsm::id::Id;
 use crate::fsm::table::{RowKey, TableName};
+use crate::types::JobKey;
 
 /// Proposes the act whose own entry ended the problem of a node, a variable or the scheduler.
 pub fn of_target(ended: EndedProblem<'_>, target: &CheckTarget) -> Option<EndingCandidate> {
@@ -28,6 +30,14 @@ pub fn of_target(ended: EndedProblem<'_>, target: &CheckTarget) -> Option<Ending
     (act.index == ended.until.index).then(|| EndingCandidate::new(act, evidence))
 }
 
+/// Returns the purge of a job that is gone, or the stop of one that is not.
+pub fn last_removal(cluster: &ClusterView<'_>, job: &JobKey) -> Option<KnownAct> {
+    match cluster.state.job(job) {
+        Some(_) => cluster.job_removal(job),
+        None => cluster.deletion(&ActTarget::Job(job.clone()), ChangedObject::Job(job.clone())),
+    }
+}
+
 /// Returns the last act on an object while the problem was open.
 pub fn last_act(ended: EndedProblem<'_>, object: &ChangedObject) -> Option<KnownAct> {
     let cluster = ended.cluster;
@@ -35,7 +45,7 @@ pub fn last_act(ended: EndedProblem<'_>, object: &ChangedObject) -> Option<Known
         ChangedObject::Job(key) => {
             let version =
                 || VersionHistory::of(cluster, key).until(ended.until.index).next().map(super::versions::act_of);
-            return cluster.job_removal(key).or_else(version).filter(|act| ended.covers(act.at()));
+            return last_removal(cluster, key).or_else(version).filter(|act| ended.covers(act.at()));
         }
         ChangedObject::Node { id, .. } => return on_node(ended, cluster.node(&Id::new(id))?.into()),
         ChangedObject::Variable(key) => ActTarget::Variable(key.clone()),

@@ -137,13 +137,13 @@ fn is_unplanned_loss<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> bool 
     let is_taken =
         matches!(row.client_status(), ClientStatus::Failed | ClientStatus::Lost | ClientStatus::Disconnected)
             || !row.preempted_by.is_empty();
-    is_taken && !alloc.tracked.is_drained && job.is_missed(alloc) && !job.is_replaced(alloc)
+    is_taken && !alloc.tracked.is_drained() && job.is_missed(alloc) && !job.is_replaced(alloc)
 }
 
 fn short_without_progress(job: &CheckedJob<'_>) -> Option<Mark> {
     let since = job.short_since()?;
     let of_deployment = job.active_deployment().map(|_| job.tracked.rollout.progressed);
-    let migrating = job.starting().filter(|alloc| job.cluster.health.alloc(&alloc.row.previous).is_drained);
+    let migrating = job.starting().filter(|alloc| job.cluster.health.alloc(&alloc.row.previous).is_drained());
     let of_drain = migrating.map(|alloc| alloc.tracked.placed).next();
     let progress = of_deployment.into_iter().chain(of_drain).chain([since]).max_by_key(|at| at.time);
     // The progress of a rollout does not restart the clock for an allocation that was lost unplanned.

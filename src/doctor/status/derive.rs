@@ -47,8 +47,8 @@ pub(super) fn has_only_zeros(job: &Job) -> bool {
     job.groups.iter().all(|group| group.count == 0)
 }
 
-fn idle_act(act: &RecentAct) -> IdleAct {
-    IdleAct { at: act.at, by: act.by.as_ref().map(ToString::to_string) }
+fn idle_act(act: &RecentAct, cluster: &ClusterView<'_>) -> IdleAct {
+    IdleAct { at: act.at, by: act.by.as_ref().map(|sender| cluster.name_of(sender)) }
 }
 
 fn of_removed_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStatus {
@@ -56,9 +56,9 @@ fn of_removed_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStatus {
     let last = cluster.health.acts.on(&target).last();
     match cluster.health.acts.deletion(&target) {
         _ if cluster.change_source == ChangeSource::Restore => HealthStatus::idle(IdleReason::Gone, None),
-        Some(purge) => HealthStatus::idle(IdleReason::Purged, Some(idle_act(purge))),
+        Some(purge) => HealthStatus::idle(IdleReason::Purged, Some(idle_act(purge, cluster))),
         None if last.is_some_and(|act| matches!(act.reason, Some(ActReason::JobStopped))) => {
-            HealthStatus::idle(IdleReason::Stopped, last.map(idle_act))
+            HealthStatus::idle(IdleReason::Stopped, last.map(|act| idle_act(act, cluster)))
         }
         None if cluster.change_source == ChangeSource::Snapshot => HealthStatus::idle(IdleReason::Gone, None),
         None => HealthStatus::idle(IdleReason::Collected, Some(IdleAct { at: cluster.now, by: None })),
@@ -79,10 +79,9 @@ fn of_idle_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStatus {
         }
         _ => IdleReason::HasZero,
     };
-    let act = first.filter(|_| reason != IdleReason::HasZero).map(|first| {
-        let from_version = || IdleAct { at: first.at(), by: first.sender().map(|sender| sender.to_string()) };
-        first.request().map_or_else(from_version, idle_act)
-    });
+    let act = first
+        .filter(|_| reason != IdleReason::HasZero)
+        .map(|first| IdleAct { at: first.at(), by: first.sender().map(|sender| cluster.name_of(&sender)) });
     let stopping = cluster.health.stopping(&row.key).count();
     let runs = cluster.health.job(&row.key).runs();
     let live_children = runs.under_way() + runs.schedules.len();
@@ -347,7 +346,7 @@ fn of_batch_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStatus {
 
 pub(super) fn of_node(id: &Id, cluster: &ClusterView<'_>) -> HealthStatus {
     let Some(node) = cluster.node(id) else {
-        let removal = cluster.health.acts.deletion(&ActTarget::Node(id.clone())).map(idle_act);
+        let removal = cluster.health.acts.deletion(&ActTarget::Node(id.clone())).map(|act| idle_act(act, cluster));
         let is_seen = !matches!(cluster.change_source, ChangeSource::Snapshot | ChangeSource::Restore);
         let act = removal.or(is_seen.then_some(IdleAct { at: cluster.now, by: None }));
         return HealthStatus::idle(IdleReason::Gone, act.filter(|_| cluster.change_source != ChangeSource::Restore));

@@ -14,7 +14,7 @@ use crate::types::Index;
 
 /// A checkpoint has the doctor's own types, so only the release that wrote it can read it. The suffix rises
 /// when those types change and the version does not.
-const RELEASE: &str = concat!(env!("CARGO_PKG_VERSION"), "+13");
+const RELEASE: &str = concat!(env!("CARGO_PKG_VERSION"), "+14");
 
 /// The text is compressed while it is written, because it is more than ten times as large as the result.
 fn compressed_json(checkpoint: &impl Serialize) -> io::Result<Vec<u8>> {

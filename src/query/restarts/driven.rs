@@ -65,6 +65,26 @@ impl WriteLabel {
     }
 }
 
+/// The job and the run that a write of a record belongs to.
+pub(super) struct RecordOwner {
+    pub job: JobKey,
+    pub label: Option<WriteLabel>,
+}
+
+impl RecordOwner {
+    /// Returns `None` unless the request writes a record. `data` is its entry.
+    pub fn of(request: &VarApplyState<'_>, data: &[u8]) -> Option<Self> {
+        let variable = request.var.as_ref().filter(|variable| variable.path.starts_with(FOLDER))?;
+        if request.op.starts_with("delete") {
+            return None;
+        }
+        let label = WriteLabel::read(data);
+        // The path has only the beginning of a long job ID.
+        let job = label.as_ref().map(|label| label.job.clone()).or_else(|| job_of(&variable.path))?;
+        Some(RecordOwner { job: JobKey::new(&*variable.namespace, &*job), label })
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct RecordWrite {
     pub at: Moment,
@@ -117,16 +137,9 @@ pub(super) struct DriverRecords(pub BTreeMap<JobKey, DriverRecord>);
 
 impl DriverRecords {
     pub(super) fn write(&mut self, request: &VarApplyState<'_>, entry: &Replayed<'_>, at: Moment) {
-        let Some(variable) = request.var.as_ref().filter(|variable| variable.path.starts_with(FOLDER)) else { return };
-        if request.op.starts_with("delete") {
-            return;
-        }
-        let label = WriteLabel::read(entry.record.data);
-        // The path has only the beginning of a long job ID.
-        let Some(job) = label.as_ref().map(|label| label.job.clone()).or_else(|| job_of(&variable.path)) else {
-            return;
-        };
-        let record = self.0.entry(JobKey::new(&*variable.namespace, &*job)).or_default();
+        let Some(RecordOwner { job, label }) = RecordOwner::of(request, entry.record.data) else { return };
+        let Some(variable) = &request.var else { return };
+        let record = self.0.entry(job).or_default();
         record.path = (&*variable.path).into();
         let mut write = RecordWrite { at, size: variable.data.0, label, is_first: true };
         if entry.step.outcome != Outcome::Applied {

@@ -41,6 +41,7 @@ mod recorded;
 mod requests;
 mod rings;
 pub(crate) mod runs;
+mod senders;
 mod stops;
 pub mod story;
 pub mod threshold;
@@ -49,6 +50,7 @@ pub use crate::compat::restarts::*;
 pub use collect::Collector;
 pub(crate) use driven::WriteLabel;
 pub(crate) use judge::DEFAULT_MAX_WAIT;
+pub(crate) use senders::RestartDrivers;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]

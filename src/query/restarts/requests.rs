@@ -14,7 +14,7 @@ use super::{Batch, Member, Moment, RestartStatus};
 use crate::types::Index;
 
 /// A driver's request arrives within this time after its write, unless it waits for other requests.
-const LONGEST_LAG: i64 = 5 * SECOND;
+pub(super) const LONGEST_LAG: i64 = 5 * SECOND;
 
 /// Without labels, a restart that is resumed later than this is listed as another one.
 const LONGEST_PAUSE: i64 = 3600 * SECOND;

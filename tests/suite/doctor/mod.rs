@@ -46,6 +46,7 @@ mod replays;
 mod scenarios;
 mod settings;
 mod severity;
+mod stops;
 mod system_jobs;
 mod templates;
 mod text;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::ActReader;
 use super::requests::Request;
 use crate::cluster::acts::StopCause;
+use crate::cluster::acts::stops::{MigrationSource, StopReason};
 use crate::cluster::model::statuses::{HasAllocStatus, HasJobType, JobType};
 use crate::entry::body::alloc::{AllocBody, ApplyPlanResults, DesiredTransitions};
 use crate::entry::body::job::JobBody;
@@ -54,12 +55,12 @@ impl AllocContext {
     }
 }
 
-/// Why each batch allocation was told to stop, until its client reports its end.
+/// What the requests have said about stopping each allocation, until its client reports its end.
 #[derive(Default)]
 pub(super) struct StopOrders {
-    /// The allocations that a drain or a request has marked for migration. The plan that stops them names neither.
-    marked: HashMap<Id, StopCause>,
-    /// The allocations that a plan has stopped, each with the cause if the evidence shows it.
+    /// The allocations that a drain or a request has marked for migration, and that no plan has stopped yet.
+    marked: HashMap<Id, MigrationSource>,
+    /// The allocations of batch jobs that a plan has stopped, each with the cause if the evidence shows it.
     stopped: HashMap<Id, Option<StopCause>>,
 }
 
@@ -91,7 +92,7 @@ impl ActReader<'_> {
 
     pub(super) fn note_stops(&mut self, request: &Request<'_>) {
         match request.message {
-            Message::AllocUpdateDesiredTransition(transitions) => self.note_marks(transitions, request),
+            Message::AllocUpdateDesiredTransition(transitions) => self.note_marks(transitions),
             Message::ApplyPlanResults(plan) => self.note_plan(plan, request),
             _ => {}
         }
@@ -109,39 +110,52 @@ impl ActReader<'_> {
         self.alloc_context(id, request).filter(|context| context.is_batch)
     }
 
-    fn note_marks(&mut self, transitions: &DesiredTransitions<'_>, request: &Request<'_>) {
-        let is_trigger = |trigger: &str| transitions.evals.iter().any(|eval| eval.triggered_by == trigger);
-        let is_drain = is_trigger("node-drain");
-        let is_request = is_trigger("alloc-stop");
-        if !is_drain && !is_request {
-            return;
-        }
+    fn note_marks(&mut self, transitions: &DesiredTransitions<'_>) {
+        let Some(source) = MigrationSource::of(transitions) else { return };
         for (id, _) in &transitions.allocs.0 {
-            let id = Id::new(id);
-            if let Some(context) = self.unfinished_batch_context(&id, request) {
-                let cause = if is_drain { StopCause::Drain(self.node(&context.node)) } else { StopCause::Request };
-                self.stops.marked.entry(id).or_insert(cause);
-            }
+            self.stops.marked.entry(Id::new(id)).or_insert(source);
         }
+    }
+
+    /// Returns why a plan stops an allocation. It must be called before `note_stops` has seen that plan.
+    pub(super) fn stop_reason(&self, body: &AllocBody<'_>, request: &Request<'_>) -> StopReason {
+        let alloc = self.resolve_alloc(&body.id, request);
+        let stated = StopReason::stated(&body.desired_description, !body.preempted_by.is_empty());
+        let change = match request.state() {
+            _ if stated != StopReason::NotNeeded => None,
+            Some(state) => {
+                state.alloc(&alloc.id).and_then(|row| StopReason::of_job_change(row, None, self.at.index, state))
+            }
+            None => {
+                let job = alloc.job.and_then(|key| self.inferred.jobs.get(&key)?.value());
+                job.is_some_and(|job| job.is_stopped).then_some(StopReason::JobStop(None))
+            }
+        };
+        stated.narrowed(change, self.stops.marked.get(&alloc.id).copied())
     }
 
     fn note_plan(&mut self, plan: &ApplyPlanResults<'_>, request: &Request<'_>) {
         for body in plan.stopped.iter().chain(&plan.preempted) {
-            let alloc = self.resolve_alloc(&body.id, request);
-            if self.unfinished_batch_context(&alloc.id, request).is_none() {
-                continue;
+            let id = Id::new(&body.id);
+            if let Some(context) = self.unfinished_batch_context(&id, request) {
+                let cause =
+                    self.stop_cause(self.stop_reason(body, request), &context.node, Id::new(&body.preempted_by));
+                self.stops.stopped.entry(id.clone()).or_insert(cause);
             }
-            let is_job_stopped = alloc.job.is_some_and(|key| match request.state() {
-                Some(state) => state.job(&key).is_some_and(|job| job.stop),
-                None => self.inferred.jobs.get(&key).and_then(|job| job.value()).is_some_and(|job| job.is_stopped),
-            });
-            let marked = self.stops.marked.remove(&alloc.id);
-            let cause = match described_cause(&Id::new(&body.preempted_by), &body.desired_description) {
-                Some(StopCause::JobChange) if is_job_stopped => Some(StopCause::JobStop),
-                described @ (None | Some(StopCause::Migration)) => marked.or(described),
-                described => described,
-            };
-            self.stops.stopped.entry(alloc.id).or_insert(cause);
+            self.stops.marked.remove(&id);
+        }
+    }
+
+    /// Converts a reason to the form that acts store. `node` has the allocation.
+    fn stop_cause(&self, reason: StopReason, node: &Id, preempted_by: Id) -> Option<StopCause> {
+        match reason {
+            StopReason::Drain => Some(StopCause::Drain(self.node(node))),
+            StopReason::Request => Some(StopCause::Request),
+            StopReason::Migration => Some(StopCause::Migration),
+            StopReason::LostNode => Some(StopCause::LostNode),
+            StopReason::Preemption => Some(StopCause::Preemption(preempted_by)),
+            StopReason::JobStop(_) => Some(StopCause::JobStop),
+            _ => reason.is_job_change().then_some(StopCause::JobChange),
         }
     }
 
@@ -154,24 +168,9 @@ impl ActReader<'_> {
         }
         match row {
             Some(row) if row.is_server_terminal() => {
-                StopOrder::Given(described_cause(&row.preempted_by, &row.desired_description))
+                StopOrder::Given(self.stop_cause(StopReason::stated_in(row), &row.node_id, row.preempted_by.clone()))
             }
             _ => StopOrder::NoneKnown,
         }
-    }
-}
-
-/// Returns the cause of a stop, as far as the scheduler's description of it proves one.
-fn described_cause(preempted_by: &Id, description: &str) -> Option<StopCause> {
-    if !preempted_by.is_empty() {
-        Some(StopCause::Preemption(preempted_by.clone()))
-    } else if description.contains("node is down") {
-        Some(StopCause::LostNode)
-    } else if description.contains("being migrated") {
-        Some(StopCause::Migration)
-    } else if description.contains("due to job update") {
-        Some(StopCause::JobChange)
-    } else {
-        None
     }
 }

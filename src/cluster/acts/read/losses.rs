@@ -7,11 +7,12 @@ use super::requests::Request;
 use super::{ActReader, is_placement};
 use crate::cluster::acts::parent_by_name;
 use crate::cluster::acts::senders::Sender;
+use crate::cluster::acts::stops::StopReason;
 use crate::cluster::acts::{Act, Action, JobAction, JobTarget, NodeAction, NodeLoss, ObjectRef, TargetKind};
 use crate::cluster::model::statuses::{
     ClientStatus, DesiredStatus, HasAllocStatus, HasJobType, JobType, NodeEligibility,
 };
-use crate::entry::body::alloc::{AllocBody, ApplyPlanResults, DesiredTransitions};
+use crate::entry::body::alloc::{AllocBody, ApplyPlanResults};
 use crate::entry::message::Message;
 use crate::fsm::id::Id;
 use crate::fsm::row::Alloc;
@@ -29,8 +30,6 @@ struct LossGroup {
 
 #[derive(Default)]
 pub(super) struct NodeLosses {
-    /// The allocations that a drain has marked. The plan that stops them does not name the drain.
-    drained: HashSet<Id>,
     /// For each node, the system jobs that lost their allocations on it and have not got a new one since.
     absent: HashMap<Id, BTreeSet<JobKey>>,
 }
@@ -50,7 +49,6 @@ impl NodeLosses {
     }
 
     pub fn forget_unused(&mut self, state: &State) {
-        self.drained.retain(|id| state.alloc(id).is_some_and(|alloc| !alloc.is_terminal()));
         self.absent.retain(|node, jobs| {
             jobs.retain(|key| state.job(key).is_some());
             !jobs.is_empty() && state.node(node).is_some()
@@ -83,7 +81,6 @@ impl ActReader<'_> {
     /// the other acts do not depend on them.
     pub(super) fn read_node_losses(&mut self, request: &Request<'_>) {
         match request.message {
-            Message::AllocUpdateDesiredTransition(transitions) => self.note_drain_marks(transitions),
             Message::ApplyPlanResults(plan) => {
                 self.read_lost_allocs(plan, request);
                 self.read_placements(plan, request);
@@ -95,12 +92,6 @@ impl ActReader<'_> {
                 }
             }
             _ => {}
-        }
-    }
-
-    fn note_drain_marks(&mut self, transitions: &DesiredTransitions<'_>) {
-        if transitions.evals.iter().any(|eval| eval.triggered_by == "node-drain") {
-            self.losses.drained.extend(transitions.allocs.0.iter().map(|(id, _)| Id::new(id)));
         }
     }
 
@@ -135,14 +126,9 @@ impl ActReader<'_> {
             ClientStatus::Disconnected => NodeLoss::Disconnected,
             ClientStatus::Failed | ClientStatus::Complete => return None,
             // A plan lists its stops without a desired status.
-            _ if body.desired_status() == DesiredStatus::Run || self.losses.drained.is_empty() => return None,
-            _ => {
-                let was_drained = self.losses.drained.remove(&Id::new(&body.id));
-                if !was_drained {
-                    return None;
-                }
-                NodeLoss::Drained
-            }
+            _ if body.desired_status() == DesiredStatus::Run => return None,
+            _ if self.stop_reason(body, request) == StopReason::Drain => NodeLoss::Drained,
+            _ => return None,
         };
         let id = Id::new(&body.id);
         let is_new = match request.replayed {

@@ -58,7 +58,7 @@ pub fn of_replacement(job: &CheckedJob<'_>, stopped: u64, entry: Index) -> Vec<C
     let history = job.history();
     let mut updates: Vec<_> = history.until(entry).take_while(|version| version.number() > stopped).collect();
     let has_all = updates.last().is_some_and(|oldest| oldest.number() - 1 == stopped);
-    updates.retain(|version| !matches!(version.act().what.change, ActChange::Scaled { .. }));
+    updates.retain(|version| !matches!(version.act().what.change, ActChange::Scaled { .. } | ActChange::Stopped));
     let evidence = if has_all && updates.len() == 1 { CauseEvidence::SetState } else { CauseEvidence::CameBefore };
     updates.into_iter().filter_map(|version| Candidate::update(version, evidence)).collect()
 }

@@ -58,7 +58,7 @@ fn of_job<'e>(job: &'e CheckedJob<'e>, cause_query: JobCauseQuery<'e>, since: Ma
         JobCauseQuery::NoNode { group } => placement::of_absence(job, group, since),
         JobCauseQuery::MissingAlloc { group, node: None } => placement::of_loss(job, group),
         JobCauseQuery::MissingAlloc { group, node: Some(node) } => placement::of_removal(job, group, node),
-        JobCauseQuery::Displacement(allocs, by) => placement::displacements(job.cluster, &allocs, by),
+        JobCauseQuery::Displacement(allocs, by) => placement::interruptions(job.cluster, &allocs, by),
         JobCauseQuery::Replacement { version, entry } => deployments::of_replacement(job, version, entry),
         JobCauseQuery::Misplacement(alloc) => requirements::of_misplacement(job, alloc, since),
         JobCauseQuery::FailedDeployment(deployment) => deployments::of_failure(job, deployment, since),

@@ -8,6 +8,7 @@
 
 use super::{capacity, ports, requirements, storage};
 use crate::cluster::acts::placement::UnplacedGroup;
+use crate::cluster::acts::stops::StopReason;
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::{RECENT_CHANGE, TIME_TO_PLACE};
 use crate::cluster::model::needs::GroupNeeds;
@@ -110,7 +111,8 @@ fn add_canary(job: &CheckedJob<'_>, since: Mark, candidates: &mut Vec<Candidate>
 /// Proposes what took away an allocation of the group, or else what it needs.
 pub fn of_loss<'e>(job: &'e CheckedJob<'e>, group: &str) -> Vec<Candidate> {
     let now = job.cluster.now.index;
-    let candidates = displacements(job.cluster, &displaced(job, group), now);
+    let allocs = displaced(job, group).into_iter();
+    let candidates = distinct_acts(allocs.flat_map(|alloc| displacement(job.cluster, alloc, now)).collect());
     match job.needs().group(group) {
         Some(needs) if candidates.is_empty() => missing_need(job, needs, &[], now),
         _ => candidates,
@@ -147,12 +149,24 @@ fn missing_need<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds, blockers: &[Blo
     candidates
 }
 
-/// Proposes each act that took one of these allocations off its node.
-pub fn displacements<'e>(cluster: &'e ClusterView<'e>, allocs: &[CheckedAlloc<'e>], by: Index) -> Vec<Candidate> {
-    let mut candidates: Vec<_> = allocs.iter().flat_map(|alloc| displacement(cluster, *alloc, by)).collect();
+/// Proposes each act that stopped or restarted one of these allocations, or took it off its node.
+pub fn interruptions<'e>(cluster: &'e ClusterView<'e>, allocs: &[CheckedAlloc<'e>], by: Index) -> Vec<Candidate> {
+    distinct_acts(allocs.iter().flat_map(|alloc| interruption(cluster, *alloc, by)).collect())
+}
+
+fn distinct_acts(mut candidates: Vec<Candidate>) -> Vec<Candidate> {
     candidates.sort_by_key(|candidate| candidate.act.index);
     candidates.dedup_by(|a, b| a.act.is_same(&b.act));
     candidates
+}
+
+/// Proposes the request that restarted or stopped this allocation, or else what took it off its node.
+pub fn interruption<'e>(cluster: &'e ClusterView<'e>, alloc: CheckedAlloc<'e>, by: Index) -> Vec<Candidate> {
+    let mut requests = [cluster.stop_request(alloc), cluster.restart_request(alloc, by)].into_iter().flatten();
+    if let Some(request) = requests.find(|request| request.index <= by) {
+        return vec![super::of_state(request)];
+    }
+    displacement(cluster, alloc, by)
 }
 
 /// Proposes what took this allocation off its node.
@@ -169,16 +183,25 @@ pub fn displacement<'e>(cluster: &'e ClusterView<'e>, alloc: CheckedAlloc<'e>, b
 /// to place its replacement is written before the plan that stops it.
 pub fn eviction<'e>(cluster: &'e ClusterView<'e>, alloc: CheckedAlloc<'e>, by: Index) -> Option<KnownAct> {
     let row = alloc.row;
-    if row.client_status() == ClientStatus::Lost
+    // An allocation that had been stopped for another reason is also marked as lost if its node dies before it ends.
+    let is_stopped_otherwise = alloc.tracked.stop_reason.is_some_and(|reason| reason != StopReason::LostNode);
+    if (row.client_status() == ClientStatus::Lost && !is_stopped_otherwise)
         || (!row.is_terminal() && cluster.node(&row.node_id).is_none_or(|node| node.is_down()))
     {
         return nodes::loss(cluster, row, by);
     }
-    if row.transition.migrate != Some(true) {
+    let may_be_drained = match alloc.tracked.stop_reason {
+        Some(reason) => matches!(reason, StopReason::Drain | StopReason::Migration),
+        None => row.transition.migrate == Some(true),
+    };
+    if !may_be_drained {
         return None;
     }
+    // The node is looked up first, because a drain cannot be ruled out if the evidence lacks it.
     let drain = nodes::drain(cluster.known_node(&row.node_id)?)?;
-    (row.indexes.create..=row.indexes.modify).contains(&drain.index).then_some(drain)
+    // Only the node's last drain is known, and an earlier one may have stopped the allocation.
+    let last_entry = alloc.tracked.stopped.map_or(row.indexes.modify, |stopped| stopped.index).min(by);
+    (alloc.tracked.is_drained() && (row.indexes.create..=last_entry).contains(&drain.index)).then_some(drain)
 }
 
 /// Proposes what removed the last node that fitted the group, if no such node takes work.

@@ -76,8 +76,7 @@ impl RootSearch {
         let ProviderOutage { provider, since } = outage;
         let group = &*provider.offer.group;
         let Some(row) = cluster.state.job(&provider.job).filter(|job| !job.stop) else {
-            let stop = provider.withdrawn.and_then(|at| cluster.job_stop_at(&provider.job, at.index));
-            return stop.or_else(|| cluster.job_removal(&provider.job)).map(super::of_state).into_iter().collect();
+            return cluster.job_removal(&provider.job).map(super::of_state).into_iter().collect();
         };
         let job = &CheckedJob::new(cluster, row);
         let history = job.history();
@@ -110,7 +109,7 @@ impl RootSearch {
             return or_failure(missing.deletion.map(super::of_state).into_iter().collect::<Vec<_>>(), job, since);
         }
         let lost = allocs.iter().filter(|alloc| alloc.row.indexes.modify >= since.index);
-        lost.flat_map(|alloc| placement::displacement(cluster, *alloc, since.index)).collect()
+        lost.flat_map(|alloc| placement::interruption(cluster, *alloc, since.index)).collect()
     }
 }
 

@@ -32,6 +32,7 @@ use crate::fsm::id::Id;
 use crate::fsm::outcome::RowChange;
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
+use crate::query::restarts::RestartDrivers;
 use crate::replay::Replayed;
 use crate::types::Index;
 use policies::TrackedPolicies;
@@ -54,6 +55,8 @@ pub(crate) struct Tracker {
     /// When each registration was made whose allocation had already ended. The rows have no times.
     #[serde(with = "crate::cluster::acts::pairs")]
     pub late_registrations: HashMap<RowKey, Mark>,
+    #[serde(default)]
+    pub restart_drivers: RestartDrivers,
     pub stops: TrackedStops,
     pub storage: TrackedStorage,
     pub tokens: TrackedTokens,
@@ -146,6 +149,9 @@ impl Tracker {
                 let by = user_of(request.data, senders);
                 self.scheduler.configure(&read_at(request.data, set.config.at), now, by);
             }
+            Message::VarApplyState(write) if request.state.is_some() => {
+                self.restart_drivers.note(write, request.data, now, || user_of(request.data, senders));
+            }
             Message::VolumeClaimDelete(_) => self.claim_deleted = now.index,
             Message::CsiVolumeClaim(claim) => self.claim_requested(claim),
             Message::CsiVolumeClaimBatch(batch) => {
@@ -236,6 +242,7 @@ impl Tracker {
         self.health.forget_old();
         self.forget_expired_tokens();
         self.forget_old_stops();
+        self.restart_drivers.forget_old(self.health.now());
     }
 
     /// Makes the tracker fit the state of a snapshot.
