@@ -14,7 +14,6 @@ use super::describe::first_paths;
 use super::log::{Log, LogType, NoLog, Record, last_entry};
 use super::msgpack::Reader;
 use super::snapshot::Snapshot;
-use crate::entry::message_type::numbers::CLUSTER_METADATA;
 use crate::types::{Index, Term};
 
 /// This many entries are read at each end of a log, and where two logs begin to overlap.
@@ -25,6 +24,9 @@ const MAX_LAG: SignedDuration = SignedDuration::from_mins(10);
 
 /// The clock of the server that takes a backup may differ this much from the leader's.
 const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_secs(2);
+
+/// The first byte of the entry in which a cluster gives itself an ID (docs/nomad/storage.md 6.3).
+const CLUSTER_METADATA: u8 = 32;
 
 /// One copy of a cluster's history: a log with its snapshots, or a backup.
 pub(super) struct ClusterCopy<'c> {

@@ -8,9 +8,11 @@ use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 
 use super::{TypeNumber, encode};
-use crate::entry::message_type::numbers::JOB_BATCH_DEREGISTER;
 use crate::evidence::log::LogType;
 use crate::types::{Index, Term, text};
+
+/// The message type whose body has maps as keys.
+const BATCH_DEREGISTER: u8 = 26;
 
 /// This bit of the message type tells a server to ignore the entry if it does not know the type.
 const IGNORE_UNKNOWN_TYPE: u8 = 0x80;
@@ -67,8 +69,7 @@ impl<'a> Head<'a> {
             let Some(number) = command.message_type(numbers) else {
                 return Err(format!("unknown CommandType {}; use a name that `logs --json` prints", command.quoted()));
             };
-            // Only the body of this type has maps as keys.
-            is_batch = number == JOB_BATCH_DEREGISTER;
+            is_batch = number == BATCH_DEREGISTER;
             let flag = if self.ignore_unknown_type_flag == Some(true) { IGNORE_UNKNOWN_TYPE } else { 0 };
             data.push(number | flag);
         } else if self.command_type.is_some() {
