@@ -49,8 +49,8 @@ pub(super) fn has_only_zeros(job: &Job) -> bool {
     job.groups.iter().all(|group| group.count == 0)
 }
 
-fn idle_act(act: &RecentAct) -> IdleAct {
-    IdleAct { at: act.at, by: act.by.as_ref().map(ToString::to_string) }
+fn idle_act(act: &RecentAct, cluster: &ClusterView<'_>) -> IdleAct {
+    IdleAct { at: act.at, by: act.by.as_ref().map(|sender| cluster.name_of(sender)) }
 }
 
 fn of_removed_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStatus {
@@ -58,9 +58,9 @@ fn of_removed_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStatus {
     let last = cluster.health.acts.on(&target).last();
     match cluster.health.acts.deletion(&target) {
         _ if cluster.change_source == ChangeSource::Restore => HealthStatus::idle(IdleReason::Gone, None),
-        Some(purge) => HealthStatus::idle(IdleReason::Purged, Some(idle_act(purge))),
+        Some(purge) => HealthStatus::idle(IdleReason::Purged, Some(idle_act(purge, cluster))),
         None if last.is_some_and(|act| matches!(act.reason, Some(ActReason::JobStopped))) => {
-            HealthStatus::idle(IdleReason::Stopped, last.map(idle_act))
+            HealthStatus::idle(IdleReason::Stopped, last.map(|act| idle_act(act, cluster)))
         }
         None if cluster.change_source == ChangeSource::Snapshot => HealthStatus::idle(IdleReason::Gone, None),
         None => HealthStatus::idle(IdleReason::Collected, Some(IdleAct { at: cluster.now, by: None })),
@@ -84,10 +84,9 @@ fn of_idle_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStatus {
         _ => IdleReason::HasZero,
     };
     let act = match first {
-        Some(first) if reason != IdleReason::HasZero => Some(match first.request() {
-            Some(request) => idle_act(request),
-            None => IdleAct { at: first.at(), by: first.sender().map(|sender| sender.to_string()) },
-        }),
+        Some(first) if reason != IdleReason::HasZero => {
+            Some(IdleAct { at: first.at(), by: first.sender().map(|sender| cluster.name_of(&sender)) })
+        }
         _ => None,
     };
     let stopping = cluster.health.stopping(&row.key).count();
@@ -367,7 +366,7 @@ fn of_batch_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStatus {
 
 pub(super) fn of_node(id: &Id, cluster: &ClusterView<'_>) -> HealthStatus {
     let Some(node) = cluster.node(id) else {
-        let removal = cluster.health.acts.deletion(&ActTarget::Node(id.clone())).map(idle_act);
+        let removal = cluster.health.acts.deletion(&ActTarget::Node(id.clone())).map(|act| idle_act(act, cluster));
         let act = match cluster.change_source {
             ChangeSource::Restore => None,
             ChangeSource::Snapshot => removal,

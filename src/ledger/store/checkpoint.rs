@@ -12,7 +12,7 @@ use crate::types::Index;
 
 /// A checkpoint has the doctor's own types, so only the release that wrote it can read it. The suffix rises
 /// when those types change and the version does not.
-const RELEASE: &str = concat!(env!("CARGO_PKG_VERSION"), "+13");
+const RELEASE: &str = concat!(env!("CARGO_PKG_VERSION"), "+14");
 
 /// A row without the doctor's memory.
 #[derive(Clone, Copy)]
