@@ -135,11 +135,13 @@ impl Doctor<'_> {
         if jobs.iter().any(|job| mounts_csi_volume(job)) {
             tables.extend([TableName::CsiVolumes, TableName::CsiPlugins]);
         }
-        for problem in report.problems.iter().filter(|problem| problem.open && scope.includes(&problem.object_key())) {
-            if problem.links.clues.needs.as_ref().is_some_and(|needed| needed.kind == ProblemObject::Scheduler) {
+        for problem in
+            report.problems.iter().filter(|problem| problem.open && scope.includes(&problem.record.object_key()))
+        {
+            if problem.record.links.clues.needs.as_ref().is_some_and(|needed| needed.kind == ProblemObject::Scheduler) {
                 tables.insert(TableName::SchedulerConfig);
             }
-            for stage in problem.stage_facts() {
+            for stage in problem.record.stage_facts() {
                 if stage.symptom.check().info().needs_nodes {
                     tables.insert(TableName::Nodes);
                 }
@@ -166,7 +168,10 @@ impl Doctor<'_> {
             let Some(job) = state.alloc(id).map(|alloc| &alloc.job_key) else { continue };
             let Some(check) = checks.unsound().find(|check| check.is_fatal()) else { continue };
             let is_listed = || {
-                report.problems.iter().any(|problem| problem.is_early_check_failure() && problem.object_key() == *job)
+                report
+                    .problems
+                    .iter()
+                    .any(|problem| problem.record.is_early_check_failure() && problem.record.object_key() == *job)
             };
             if health.alloc(id).check_health == CheckHealth::Starting && scope.includes(job) && !is_listed() {
                 names.insert(format!("{} in job {}", health_check(&check.name, None), job_name(job)));

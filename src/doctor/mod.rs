@@ -112,12 +112,14 @@ use status::StatusLog;
 pub(crate) use status::gaps::{EndEvidence, StateGap};
 pub(crate) use status::stops::{JobStop, StopLog};
 pub(crate) use status::{HealthStatus, IdleAct, IdleReason, StatusChange};
+#[doc(hidden)]
+pub use types::period::Period;
+pub(crate) use types::period::{Length, SECOND};
 pub use types::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
-pub(crate) use view::attribution::check_words;
 #[doc(hidden)]
 pub use view::attribution::{AttributionWords, CauseAttribution};
 #[doc(hidden)]
-pub use view::clock::{ViewClock, ViewPeriod};
+pub use view::clock::ViewClock;
 pub(crate) use view::command_source::CommandSource;
 #[doc(hidden)]
 pub use view::ending::EndingView;

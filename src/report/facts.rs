@@ -7,7 +7,7 @@ use super::outline::ReportClock;
 use crate::audit::words::facts::FaultFact;
 use crate::audit::words::prose::{Prose, ProsePart};
 use crate::doctor::{
-    CauseAttribution, EndingView, IncidentView, Mark, ProblemHint, ProblemRepair, ProblemView, ViewPeriod,
+    CauseAttribution, EndingView, IncidentView, Mark, Period, ProblemHint, ProblemRepair, ProblemView,
 };
 use crate::types::Index;
 
@@ -132,7 +132,7 @@ impl ReportFact {
         }
     }
 
-    fn of_period(period: ViewPeriod) -> Self {
+    fn of_period(period: Period) -> Self {
         let from = || ReportFact::new("When", "from ").moment(period.since);
         let fact = match (period.ended_between(), period.until) {
             (Some([earliest, latest]), _) => {

@@ -33,7 +33,7 @@ impl DescribedFault {
 
     /// Returns true if the doctor has made this problem of the fault.
     pub fn is_same_as(&self, problem: &Problem) -> bool {
-        problem.check == Problem::WRONG_COUNT
+        problem.is_wrong_count()
             && problem.since.index == self.since
             && LaneKey::of(problem) == LaneKey::Job(self.job.clone())
     }

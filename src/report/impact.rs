@@ -8,13 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::basis::ReportBasis;
 use super::fit::Allowance;
-use super::length::{ReportLength, SECOND};
+use super::length;
 use super::outline::{NumberedIncident, ReportClock, numbers};
 use super::postmortem::PostMortem;
 use crate::cluster::health::thresholds::FIRST_ATTEMPT;
 use crate::cluster::health::timeline::{Capacity, OutageMeasure, ServiceState};
 use crate::cluster::words::counted;
-use crate::doctor::{Mark, Problem, ProblemCause, ProblemObject, ProblemSeverity, check_words};
+use crate::doctor::{Length, Mark, Problem, ProblemCause, ProblemObject, ProblemSeverity, SECOND};
 
 const ROWS: usize = 80;
 /// If more jobs are affected, only the `WORST_JOBS` of each incident get their own rows, and its other jobs share one.
@@ -70,8 +70,8 @@ impl<'p> JobImpact<'p> {
         let mut jobs: Vec<_> = by_name.into_iter().collect();
         let now = clock.today;
         jobs.sort_by_cached_key(|(_, job)| {
-            let time_at_lowest = job.lowest_counts(now).into_iter().map(|count| count.least.nanos).max();
-            let nanos = time_at_lowest.unwrap_or_else(|| job.length(now).nanos);
+            let time_at_lowest = job.lowest_counts(now).into_iter().map(|count| count.least.least()).max();
+            let nanos = time_at_lowest.unwrap_or_else(|| job.length(now).least());
             (job.incidents.first().copied(), !job.was_down(), time_at_lowest.is_none(), Reverse(nanos))
         });
         JobImpact { jobs, mortem, clock, basis: mortem.basis(), last_listed_incident: incidents.len() }
@@ -93,7 +93,7 @@ impl<'p> JobImpact<'p> {
         let is_of_groups = self.jobs.iter().any(|(_, job)| job.had_only_groups_down());
         let in_group = if is_of_groups { " in some group" } else { "" };
         let mut counts =
-            self.jobs.iter().flat_map(|(_, job)| &job.problems).filter_map(|problem| problem.working_count());
+            self.jobs.iter().flat_map(|(_, job)| &job.problems).filter_map(|problem| problem.record.working_count());
         let ran_without_working =
             counts.any(|working_count| working_count.running == 0 && working_count.counts_working);
         let adjective = if ran_without_working { "working" } else { self.basis.adjective() };
@@ -182,14 +182,11 @@ impl<'p> JobImpact<'p> {
             down if jobs.iter().any(|job| job.may_have_been_lower()) => format!("0 in at least {down} of them"),
             down => format!("0 in {down} of them"),
         };
-        let lengths: Vec<_> = jobs.iter().map(|job| job.length(self.clock.today)).collect();
-        let longest = lengths.iter().max_by_key(|length| length.nanos);
-        let lasted = match longest {
-            Some(length) if lengths.iter().all(|length| !length.is_partial) => {
-                let prefix = if length.nanos < SECOND { "" } else { "up to " };
-                prefix.to_owned() + &length.words()
-            }
-            _ => String::new(),
+        let upper_bounds: Option<Vec<_>> = jobs.iter().map(|job| job.length(self.clock.today).most()).collect();
+        let lasted = match upper_bounds.and_then(|bounds| bounds.into_iter().max()) {
+            Some(longest @ SECOND..) => format!("up to {}", length::words(Length::Exact(longest))),
+            Some(longest) => length::words(Length::Exact(longest)),
+            None => String::new(),
         };
         let starts = jobs.iter().filter_map(|job| Some(job.problems.first()?.since));
         let from = starts.min_by_key(|since| (since.time, since.index)).map(|since| self.clock.time(since));
@@ -217,15 +214,15 @@ struct LowestCount<'g> {
     group: Option<&'g str>,
     capacity: Capacity,
     /// The time for which the count is known to have been that low.
-    least: ReportLength,
+    least: Length,
     /// The time at that count if no allocation of unknown health has worked.
-    most: ReportLength,
+    most: Length,
 }
 
 impl LowestCount<'_> {
     /// Returns true if this group had nothing working at a time that the count of its job does not cover.
     fn is_hidden_by(&self, job: &Self) -> bool {
-        let is_longer = (self.most.nanos - job.most.nanos) / SECOND > FIRST_ATTEMPT.as_secs();
+        let is_longer = (self.most.least() - job.most.least()) / SECOND > FIRST_ATTEMPT.as_secs();
         self.capacity.working == 0 && (self.capacity.state() > job.capacity.state() || is_longer)
     }
 
@@ -240,22 +237,26 @@ impl LowestCount<'_> {
     }
 
     fn is_range(&self) -> bool {
-        !self.most.is_partial && self.least.words() != self.most.words()
+        self.most.most().is_some() && length::words(self.least) != length::words(self.most)
     }
 
     fn time(&self) -> String {
-        if self.is_range() { format!("{} to {}", self.least.words(), self.most.words()) } else { self.least.words() }
+        let least = length::words(self.least);
+        if self.is_range() { format!("{least} to {}", length::words(self.most)) } else { least }
     }
 }
 
 impl AffectedJob<'_> {
     /// Returns the lowest measure of one group, or of the whole job for `None`.
     fn lowest(&self, group: Option<&str>) -> Option<OutageMeasure> {
-        self.problems.iter().filter_map(|problem| problem.lowest(group)).min_by_key(|lowest| lowest.capacity.level())
+        self.problems
+            .iter()
+            .filter_map(|problem| problem.record.lowest(group))
+            .min_by_key(|lowest| lowest.capacity.level())
     }
 
     fn worst_state(&self) -> ServiceState {
-        let measures = self.problems.iter().filter_map(|problem| problem.lowest(None));
+        let measures = self.problems.iter().filter_map(|problem| problem.record.lowest(None));
         measures.map(OutageMeasure::worst_state).max().unwrap_or_default()
     }
 
@@ -284,11 +285,11 @@ impl AffectedJob<'_> {
     /// job's count is left out if those groups are worse off.
     fn lowest_counts(&self, now: Mark) -> Vec<LowestCount<'_>> {
         let Some(job) = self.lowest_count(None, now) else { return Vec::new() };
-        let measures = self.problems.iter().filter_map(|problem| problem.links.lowest.as_ref());
+        let measures = self.problems.iter().filter_map(|problem| problem.record.links.lowest.as_ref());
         let names: BTreeSet<_> = measures.flat_map(|measure| measure.groups.keys()).collect();
         let mut counts: Vec<_> = names.into_iter().filter_map(|name| self.lowest_count(Some(name), now)).collect();
         counts.retain(|group| group.is_hidden_by(&job));
-        counts.sort_by_key(|group| Reverse(group.most.nanos));
+        counts.sort_by_key(|group| Reverse(group.most.least()));
         counts.truncate(WORST_GROUPS);
         if job.capacity.working == 0 || counts.is_empty() {
             counts.insert(0, job);
@@ -297,13 +298,13 @@ impl AffectedJob<'_> {
     }
 
     /// Returns the time in which any group was down.
-    fn downtime(&self, now: Mark) -> ReportLength {
+    fn downtime(&self, now: Mark) -> Length {
         self.sum_of(None, now, |_| true, OutageMeasure::downtime_by)
     }
 
     /// Returns true if fewer allocations may have worked at a time that the evidence does not show.
     fn may_have_been_lower(&self) -> bool {
-        let mut counts = self.problems.iter().filter_map(|problem| problem.lowest(None));
+        let mut counts = self.problems.iter().filter_map(|problem| problem.record.lowest(None));
         !self.was_down() && counts.any(|lowest| lowest.is_partial || lowest.worst_state() == ServiceState::Unknown)
     }
 
@@ -333,11 +334,11 @@ impl AffectedJob<'_> {
     }
 
     /// Returns how long the job had any problem.
-    fn length(&self, now: Mark) -> ReportLength {
-        let mut total = ReportLength::default();
+    fn length(&self, now: Mark) -> Length {
+        let mut total = Length::ZERO;
         for (problems, end) in self.periods(now, |_| true) {
             let start = problems.first().map_or(end, |problem| problem.since);
-            total = total.plus(ReportLength::between(start, end));
+            total = total.plus(length::between(start, end));
         }
         total
     }
@@ -351,7 +352,8 @@ impl AffectedJob<'_> {
         if self.problems.iter().any(|problem| problem.until.is_none_or(|until| until.or_earlier)) {
             return None;
         }
-        let outages: Vec<_> = self.problems.iter().copied().filter(|problem| problem.links.lowest.is_some()).collect();
+        let outages: Vec<_> =
+            self.problems.iter().copied().filter(|problem| problem.record.links.lowest.is_some()).collect();
         let is_first_start = outages.iter().all(|outage| outage.never_worked);
         let mut important_problems =
             self.problems.iter().filter(|problem| is_first_start || problem.severity == ProblemSeverity::Error);
@@ -367,12 +369,12 @@ impl AffectedJob<'_> {
             [group] => format!(" in group {group}"),
             _ => " in some group".to_owned(),
         };
-        let words = if self.was_down() && (whole.nanos - down.nanos >= SECOND || !in_group.is_empty()) {
+        let words = if self.was_down() && (whole.least() - down.least() >= SECOND || !in_group.is_empty()) {
             let outages = match count {
-                1 => format!("an outage{}", whole.after("of")),
-                _ => format!("{count} outages{}", whole.after("that lasted")),
+                1 => format!("an outage{}", length::after("of", whole)),
+                _ => format!("{count} outages{}", length::after("that lasted", whole)),
             };
-            format!("had {outages}, with nothing running{in_group}{}", down.after("for"))
+            format!("had {outages}, with nothing running{in_group}{}", length::after("for", down))
         } else {
             let (state, time) = match self.worst_state() {
                 ServiceState::Down => ("down", down),
@@ -385,8 +387,8 @@ impl AffectedJob<'_> {
                 _ => ("degraded", outages.sum_of(None, now, |_| true, OutageMeasure::short_nanos_by)),
             };
             match count {
-                1 => format!("was {state}{}", time.after("for")),
-                _ => format!("was {state} {count} times{}", time.after("for a total of")),
+                1 => format!("was {state}{}", length::after("for", time)),
+                _ => format!("was {state} {count} times{}", length::after("for a total of", time)),
             }
         };
         let ending = outages.problems.last()?.ending.as_ref();
@@ -401,20 +403,20 @@ impl AffectedJob<'_> {
         now: Mark,
         is_counted: impl Fn(OutageMeasure) -> bool,
         nanos_by: fn(OutageMeasure, Mark) -> i64,
-    ) -> ReportLength {
+    ) -> Length {
         let of_problem = |problem: &&Problem| {
-            let measure = problem.lowest(group)?;
+            let measure = problem.record.lowest(group)?;
             let is_partial = measure.is_partial || problem.since.time.is_none();
             // As in `shortfall`, the time before the problem began does not count.
             let end = problem.until.unwrap_or(now);
             let nanos = nanos_by(measure, end).min(end.since(problem.since).unwrap_or(i64::MAX)).max(0);
-            Some(ReportLength { nanos, is_partial })
+            Some(Length::measured(nanos, is_partial))
         };
         let longest = |(problems, _): &(Vec<&Problem>, Mark)| {
-            problems.iter().filter_map(of_problem).max_by_key(|length| length.nanos)
+            problems.iter().filter_map(of_problem).max_by_key(|length| length.least())
         };
-        let periods = self.periods(now, |problem| problem.lowest(group).is_some_and(&is_counted));
-        periods.iter().filter_map(longest).fold(ReportLength::default(), ReportLength::plus)
+        let periods = self.periods(now, |problem| problem.record.lowest(group).is_some_and(&is_counted));
+        periods.iter().filter_map(longest).fold(Length::ZERO, Length::plus)
     }
 
     fn row(&self, name: &str, clock: ReportClock) -> [String; 8] {
@@ -426,13 +428,13 @@ impl AffectedJob<'_> {
         // An older ledger does not have the counts of the groups.
         if self.had_only_groups_down() && counts.iter().all(|count| count.group.is_none()) {
             fewest = "0 in some group".to_owned();
-            length = self.downtime(now).words();
+            length = length::words(self.downtime(now));
         }
-        let symptoms: BTreeSet<_> = self.problems.iter().map(|problem| check_words(&problem.check)).collect();
+        let symptoms: BTreeSet<_> = self.problems.iter().map(|problem| problem.record.check.noun()).collect();
         let symptoms: Vec<_> = symptoms.into_iter().collect();
         let from = self.problems.first().map(|problem| clock.time(problem.since)).unwrap_or_default();
         let to = self.end().map_or_else(|| "still open".to_owned(), |until| clock.time(until));
         let incidents = numbers(self.incidents.iter().copied());
-        [name.to_owned(), fewest, length, self.length(now).words(), from, to, symptoms.join(", "), incidents]
+        [name.to_owned(), fewest, length, length::words(self.length(now)), from, to, symptoms.join(", "), incidents]
     }
 }

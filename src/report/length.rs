@@ -1,44 +1,20 @@
-//! Lengths of time, in words.
+//! Lengths of time, in the words of a report. [`Length`] decides what is known of them.
 
 use crate::cluster::words::counted;
-use crate::doctor::{Mark, ViewPeriod};
+use crate::doctor::{Length, Mark, Period, SECOND};
 
-pub(super) const SECOND: i64 = 1_000_000_000;
-
-/// A length of time. If the evidence has only a part of it, the whole can be longer.
-#[derive(Clone, Copy, Default)]
-pub(super) struct ReportLength {
-    pub nanos: i64,
-    pub is_partial: bool,
+pub(super) fn between(since: Mark, end: Mark) -> Length {
+    end.since(since).map_or(Length::Unknown, |nanos| Length::measured(nanos.max(0), since.or_earlier))
 }
 
-impl ReportLength {
-    pub fn between(since: Mark, end: Mark) -> Self {
-        let nanos = end.since(since);
-        ReportLength { nanos: nanos.unwrap_or_default().max(0), is_partial: since.or_earlier || nanos.is_none() }
-    }
+/// Returns words such as `3 min 11 s`, `at least 3 min` or `unknown`.
+pub(super) fn words(length: Length) -> String {
+    length.words(|nanos| two_units(nanos / SECOND))
+}
 
-    pub fn plus(self, other: Self) -> Self {
-        ReportLength { nanos: self.nanos.saturating_add(other.nanos), is_partial: self.is_partial || other.is_partial }
-    }
-
-    fn is_unknown(self) -> bool {
-        self.is_partial && self.nanos < SECOND
-    }
-
-    /// Returns words such as `3 min 11 s`, `at least 3 min` or `unknown`.
-    pub fn words(self) -> String {
-        if self.is_unknown() {
-            return "unknown".to_owned();
-        }
-        let length = two_units(self.nanos / SECOND);
-        if self.is_partial { format!("at least {length}") } else { length }
-    }
-
-    /// Returns the length after a preposition, as in ` for 3 min 11 s`, or an empty string if the length is unknown.
-    pub fn after(self, preposition: &str) -> String {
-        if self.is_unknown() { String::new() } else { format!(" {preposition} {}", self.words()) }
-    }
+/// Returns the length after a preposition, as in ` for 3 min 11 s`, or an empty string if the length is unknown.
+pub(super) fn after(preposition: &str, length: Length) -> String {
+    if length.is_known() { format!(" {preposition} {}", words(length)) } else { String::new() }
 }
 
 /// Returns the two largest units of a length, as in `3 min 11 s`. Every table of a report uses this format.
@@ -54,9 +30,9 @@ pub(super) fn two_units(seconds: i64) -> String {
 }
 
 /// Returns how long an incident or a problem lasted. If one of its ends is uncertain, the length is only rough.
-pub(super) fn of_period(period: ViewPeriod) -> Option<String> {
-    let is_uncertain = period.since.or_earlier
-        || period.until.is_some_and(|until| until.or_earlier)
-        || period.ended_between().is_some();
-    if is_uncertain { period.length() } else { period.seconds.map(two_units) }
+pub(super) fn of_period(period: Period) -> Option<String> {
+    match period.length() {
+        length @ Length::Exact(_) => Some(words(length)),
+        _ => period.length_words(),
+    }
 }

@@ -11,7 +11,7 @@ use super::postmortem::{PostMortem, ReportSubject};
 use super::title;
 use crate::cluster::health::thresholds::TIME_TO_START;
 use crate::cluster::words::{first_of, times};
-use crate::doctor::{Incident, IncidentView, Mark, Problem, ProblemSeverity, ViewPeriod};
+use crate::doctor::{Incident, IncidentView, Mark, Period, Problem, ProblemSeverity};
 use crate::run::diagnosis::open_and_ended;
 
 /// If a report has more incidents than this, only the serious ones get a section.
@@ -190,13 +190,13 @@ fn numbered<'p>(mut incidents: Vec<Incident<'p>>, mortem: &PostMortem) -> Vec<Nu
 /// have never worked do not count.
 fn is_serious(incident: &Incident<'_>) -> bool {
     let was_down_for_long = |problem: &Problem| {
-        let (Some(lowest), Some(end)) = (problem.lowest(None), problem.until) else { return false };
+        let (Some(lowest), Some(end)) = (problem.record.lowest(None), problem.until) else { return false };
         i128::from(lowest.downtime_by(end)) > TIME_TO_START.as_nanos()
     };
     incident.problems.iter().filter(|problem| !problem.never_worked).any(|problem| {
         problem.severity == ProblemSeverity::Error
             || was_down_for_long(problem)
-            || (problem.open && problem.links.is_fault)
+            || (problem.open && problem.record.links.is_fault)
     })
 }
 
@@ -208,7 +208,7 @@ pub(super) fn lacks_cause(incident: &Incident<'_>) -> bool {
 /// Returns a sort key that puts open problems first, then outages, then errors. Ties go to the problem with the larger
 /// share and number of missing allocations.
 pub(super) fn worst_first(problem: &Problem) -> impl Ord + use<> {
-    let working_count = problem.links.facts.as_ref().and_then(|facts| facts.working_count.as_ref());
+    let working_count = problem.record.links.facts.as_ref().and_then(|facts| facts.working_count.as_ref());
     let lacking = working_count.map_or((0, 0), |working_count| {
         let count = working_count.wanted.saturating_sub(working_count.running);
         (count.saturating_mul(100) / working_count.wanted.max(1), count)
@@ -230,7 +230,7 @@ impl ReportClock {
     }
 
     /// Returns words such as `since 18:18:32` or `18:18:32 to 18:20:47`.
-    pub fn span(self, period: ViewPeriod) -> String {
+    pub fn span(self, period: Period) -> String {
         if let Some([earliest, latest]) = period.ended_between().map(|ends| ends.map(|end| self.time(end))) {
             return format!("{} to between {earliest} and {latest}{}", self.time(period.since), period.doubt());
         }

@@ -305,7 +305,7 @@ impl PostMortem {
 
     /// Returns the entries at which problems began, and those of their causes and repairs, the most urgent first.
     pub fn entries(&self) -> impl Iterator<Item = Index> {
-        let problems = self.doctor.problems.iter().filter(|problem| problem.check != Problem::WRONG_COUNT);
+        let problems = self.doctor.problems.iter().filter(|problem| !problem.is_wrong_count());
         let marks = problems.flat_map(|problem| {
             let repair = problem.ending.as_ref().and_then(|ending| ending.repair());
             [problem.cause.as_ref().map(|cause| cause.at()), Some(problem.since), repair.map(|act| act.at)]
@@ -369,7 +369,7 @@ impl PostMortem {
 
     /// Returns true if wrong counts are the only open problems. The audit's charts then come first on the page.
     pub(super) fn is_about_counts(&self) -> bool {
-        self.open().next().is_some() && self.open().all(|problem| problem.check == Problem::WRONG_COUNT)
+        self.open().next().is_some() && self.open().all(|problem| problem.is_wrong_count())
     }
 
     /// Returns the entry at which the timeline lists the cause at `index`. A step is listed where its operation begins.

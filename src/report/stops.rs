@@ -1,11 +1,11 @@
 //! Words a *stop* for a report. That is a time in which a job was stopped, purged or scaled to 0.
 
-use super::length::ReportLength;
+use super::length;
 use super::outline::ReportClock;
 use crate::cluster::acts::job_name;
 use crate::cluster::acts::operations::StopMethod;
 use crate::cluster::words::first_of;
-use crate::doctor::{JobStop, Mark};
+use crate::doctor::{JobStop, Length, Mark};
 use crate::types::JobKey;
 
 /// A stop that the doctor saw in a state, or that only an entry shows.
@@ -77,11 +77,11 @@ impl ReportStop {
         }
     }
 
-    fn length(&self, clock: ReportClock) -> ReportLength {
+    fn length(&self, clock: ReportClock) -> Length {
         match self.end {
-            StopEnd::Started(until) if !until.or_earlier => ReportLength::between(self.at, until),
-            StopEnd::Open => ReportLength::between(self.at, clock.today),
-            _ => ReportLength { nanos: 0, is_partial: true },
+            StopEnd::Started(until) if !until.or_earlier => length::between(self.at, until),
+            StopEnd::Open => length::between(self.at, clock.today),
+            _ => Length::Unknown,
         }
     }
 
@@ -90,7 +90,7 @@ impl ReportStop {
         let verb = if self.is_certain { "was" } else { "may have been" };
         let by = self.by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
         let rest = match self.end {
-            StopEnd::Started(_) => format!("and was started again{}", self.length(clock).after("after")),
+            StopEnd::Started(_) => format!("and was started again{}", length::after("after", self.length(clock))),
             StopEnd::Open => "and has not been started again".to_owned(),
             StopEnd::Unknown => "for an unknown time".to_owned(),
         };
@@ -116,7 +116,7 @@ impl ReportStop {
         [
             job_name(&self.job),
             self.wanted.map(|wanted| format!("0 of {wanted}")).unwrap_or_default(),
-            self.length(clock).words(),
+            length::words(self.length(clock)),
             String::new(),
             clock.time(self.at),
             to,

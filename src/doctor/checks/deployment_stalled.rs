@@ -39,6 +39,7 @@ impl Check for DeploymentStalled {
         rank: CheckRank::Result,
         noun: Some("stalled deployment"),
         family: CheckFamily::WaitingDeployment,
+        lasts_with_incident: true,
         ..CheckInfo::new("deployment_stalled")
     };
     const GATE: GateRole = GateRole::OnlyNewErrors;

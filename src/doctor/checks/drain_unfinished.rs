@@ -34,6 +34,7 @@ impl Check for DrainUnfinished {
         quotes_jobs_on_node: true,
         is_restated_by: |act| matches!(act, ActChange::DrainStarted { message: None }),
         family: CheckFamily::Maintenance,
+        is_drain: true,
         ..CheckInfo::new("drain_unfinished")
     };
     const GATE: GateRole = GateRole::NotAboutJobs;

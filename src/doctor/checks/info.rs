@@ -43,6 +43,17 @@ pub struct CheckInfo {
     pub is_reported_late: bool,
     /// True if the problems are listed under the node's ID, because the node has no steady name.
     pub is_listed_by_id: bool,
+    /// True if the symptom is a drain. An incident that had only maintenance and a drain is routine once it has ended.
+    pub is_drain: bool,
+    /// True if the details say enough without the state, as "waits for a value" does without "it is blocked".
+    pub is_clear_from_details: bool,
+    /// True if the reason says what became of the job's tasks, so that a list of its allocations would add nothing.
+    pub describes_tasks: bool,
+    /// True if the job's history would only repeat the reason, so that the command for it is not worth printing.
+    pub has_only_reason_in_history: bool,
+    /// True if nothing is better when the problem ends, as when Nomad fails a stalled deployment. Unless the problem has
+    /// an ending, a view then shows it as lasting until its incident ends.
+    pub lasts_with_incident: bool,
 }
 
 /// The plural phrase for an incident's headline, such as "are crash-looping".
@@ -152,6 +163,11 @@ impl CheckInfo {
             hides_downtime: false,
             is_reported_late: false,
             is_listed_by_id: false,
+            is_drain: false,
+            is_clear_from_details: false,
+            describes_tasks: false,
+            has_only_reason_in_history: false,
+            lasts_with_incident: false,
         }
     }
 

@@ -15,7 +15,8 @@ pub struct MissingVolume {
 }
 
 impl Check for MissingVolume {
-    const INFO: CheckInfo = CheckInfo { has_answer_in_reason: true, ..CheckInfo::new("missing_volume") };
+    const INFO: CheckInfo =
+        CheckInfo { has_answer_in_reason: true, has_only_reason_in_history: true, ..CheckInfo::new("missing_volume") };
     const GATE: GateRole = GateRole::NotAboutJobs;
     const CONTINUITY: Continuity = Continuity {
         hiding_time: HidingTime::Unknown,

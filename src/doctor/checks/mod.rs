@@ -382,9 +382,9 @@ impl CheckId {
         CheckId::ALL.iter().copied().filter(move |check| check.info().family == family)
     }
 
-    /// `None` for `wrong_count`, and for a check of a later release.
-    pub fn named(name: &str) -> Option<Self> {
-        CheckId::ALL.iter().copied().find(|check| check.name() == name)
+    /// Returns a noun for the symptom, such as `failed placement` for `unplaceable`.
+    pub fn noun(self) -> String {
+        self.info().noun.map_or_else(|| self.name().replace('_', " "), str::to_owned)
     }
 
     pub fn is_replacement(self) -> bool {

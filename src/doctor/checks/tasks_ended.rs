@@ -16,6 +16,7 @@ pub struct TasksEnded {
 impl Check for TasksEnded {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "had their tasks end together", past: "had their tasks end together" }),
+        describes_tasks: true,
         ..CheckInfo::new("tasks_ended")
     };
     const GATE: GateRole = GateRole::NotAboutJobs;

@@ -56,6 +56,7 @@ impl Check for TemplateWaiting {
         plural: Some(PluralPhrase { present: "are blocked", past: "were blocked" }),
         noun: Some("blocked template"),
         has_answer_in_reason: true,
+        is_clear_from_details: true,
         ..CheckInfo::new("template_waiting")
     };
     const GATE: GateRole = GateRole::OnlyNewErrors;

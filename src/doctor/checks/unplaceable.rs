@@ -30,6 +30,7 @@ impl Check for Unplaceable {
         has_answer_in_reason: true,
         family: CheckFamily::FailedPlacement,
         needs_nodes: true,
+        has_only_reason_in_history: true,
         ..CheckInfo::new("unplaceable")
     };
     const GATE: GateRole = GateRole::Shortfall;

@@ -34,7 +34,7 @@ impl DeployMoment {
     pub(crate) fn of(job: &CheckedJob<'_>, problems: &[Problem], now: Timestamp) -> Self {
         let status = derive::of_job(&job.row.key, job.cluster);
         let is_of_job_or_run = |problem: &&Problem| {
-            let key = problem.object_key();
+            let key = problem.record.object_key();
             let parent = job.cluster.state.job(&key).and_then(|run| run.parent());
             problem.open
                 && problem.object_kind == ProblemObject::Job

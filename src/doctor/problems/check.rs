@@ -32,6 +32,11 @@ impl ProblemCheck {
         }
     }
 
+    /// Returns a noun for the symptom, such as `failed placement` or `wrong count`.
+    pub fn noun(&self) -> String {
+        self.id().map_or_else(|| self.name().replace('_', " "), CheckId::noun)
+    }
+
     /// Returns `None` unless the check is one of the doctor's.
     pub fn id(&self) -> Option<CheckId> {
         if let ProblemCheck::Doctor(check) = self { Some(*check) } else { None }

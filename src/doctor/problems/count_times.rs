@@ -39,7 +39,7 @@ impl Problem {
 
     /// Returns the length of an open problem that has had this count from its start.
     pub(super) fn unbroken_time_at(&self, working_count: &WorkingCount) -> Option<String> {
-        let start = self.lowest(None)?.start_of_count(working_count.capacity())?;
+        let start = self.record.lowest(None)?.start_of_count(working_count.capacity())?;
         let end = self.measured_until()?;
         let is_from_start = !is_clearly_shorter(end.since(start)?, self.nanos()?);
         if !self.open || working_count.group.is_some() || !is_from_start {
@@ -55,7 +55,7 @@ impl Problem {
 
     /// Returns `since 12:32:31` or `for 12 s`, if the count has held for only a part of the problem.
     pub(super) fn time_of_count(&self, working_count: &WorkingCount, wording: Wording) -> Option<String> {
-        let measure = self.lowest(working_count.group.as_deref())?;
+        let measure = self.record.lowest(working_count.group.as_deref())?;
         let is_lowest = measure.capacity.is_same_count(working_count.capacity());
         if !self.open {
             return if is_lowest { self.time_at_lowest(measure) } else { None };
@@ -94,7 +94,7 @@ impl Problem {
     /// Returns true if the timeline may have counted an allocation that did no work, so that its times are lower
     /// bounds. It counts a task between two crashes, and the tasks of a dead node until Nomad calls that node down.
     fn may_overcount(&self) -> bool {
-        self.stage_facts().any(|stage| stage.symptom.check().info().hides_downtime)
+        self.record.stage_facts().any(|stage| stage.symptom.check().info().hides_downtime)
     }
 
     fn measured_time(&self, nanos: i64) -> Length {
@@ -103,7 +103,8 @@ impl Problem {
 
     /// Returns true if an open crash loop has only just risen to this count, so that nothing shows that it will last.
     pub(super) fn is_between_crashes(&self, working_count: &WorkingCount) -> bool {
-        let (Some(measure), Some(now)) = (self.lowest(working_count.group.as_deref()), self.measured_until()) else {
+        let (Some(measure), Some(now)) = (self.record.lowest(working_count.group.as_deref()), self.measured_until())
+        else {
             return false;
         };
         self.open
@@ -114,7 +115,7 @@ impl Problem {
 
     /// Returns a clause for the whole shortfall of an ended problem, if its lowest count held only for a moment.
     pub(super) fn longer_shortfall(&self, working_count: &WorkingCount) -> Option<String> {
-        let measure = self.lowest(working_count.group.as_deref())?;
+        let measure = self.record.lowest(working_count.group.as_deref())?;
         let end = self.until?;
         let lowest = measure.most_nanos_by(end);
         let short = measure.short_nanos_by(end).min(self.nanos()?);
@@ -124,7 +125,7 @@ impl Problem {
 
     /// Returns true if the problem has ended, and the job lacked nothing for most of it.
     pub(super) fn was_mostly_whole(&self) -> bool {
-        let (Some(measure), Some(end), Some(whole)) = (self.lowest(None), self.until, self.nanos()) else {
+        let (Some(measure), Some(end), Some(whole)) = (self.record.lowest(None), self.until, self.nanos()) else {
             return false;
         };
         !measure.is_partial && measure.times_by(end).is_some() && measure.short_nanos_by(end) < whole / 2
@@ -133,17 +134,18 @@ impl Problem {
     /// Returns a clause for the group that was down longest, if the worst count of an ended problem would hide that.
     pub(super) fn longer_downtime(&self, working_count: &WorkingCount) -> Option<String> {
         let end = self.until?;
-        let groups = &self.links.lowest.as_ref()?.groups;
+        let groups = &self.record.links.lowest.as_ref()?.groups;
         let (name, longest) = groups.iter().max_by_key(|(_, measure)| measure.downtime_by(end))?;
         let downtime = Length::measured(longest.downtime_by(end), longest.is_partial);
-        is_clearly_shorter(self.lowest(working_count.group.as_deref())?.nanos_by(end), longest.downtime_by(end))
+        is_clearly_shorter(self.record.lowest(working_count.group.as_deref())?.nanos_by(end), longest.downtime_by(end))
             .then(|| format!("; group {name} was down for {downtime}"))
     }
 
     /// Returns a clause for the time in which the job's state was unknown. A problem that has ended is known by its
     /// worst moment, which must not stand for that time.
     pub(super) fn unknown_time(&self, working_count: &WorkingCount) -> Option<String> {
-        let times = self.lowest(working_count.group.as_deref()).or(self.lowest(None))?.times_by(self.until?)?;
+        let times =
+            self.record.lowest(working_count.group.as_deref()).or(self.record.lowest(None))?.times_by(self.until?)?;
         let whole = self.nanos()?;
         let [down, unknown] = [times.down, times.unknown].map(|nanos| time_span(nanos.min(whole)));
         (self.outage && times.unknown >= SECOND).then(|| format!("; down for {down}, and unknown for {unknown}"))

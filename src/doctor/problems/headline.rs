@@ -71,7 +71,7 @@ pub(crate) fn fits_headline(text: &str) -> bool {
 
 impl Problem {
     pub(crate) fn account(&self, audience: Audience) -> Account {
-        let mut account = match &self.links.facts {
+        let mut account = match &self.record.links.facts {
             Some(facts) => self.account_of_facts(facts, audience),
             None => self.account_of_sentence(),
         };
@@ -80,7 +80,7 @@ impl Problem {
             account.reason = Some(start + self.count_explanation.trim_end_matches('.'));
         }
         // The mark keeps an ended problem that is worded in the present tense from reading as open.
-        if !self.open && !self.links.is_in_past_tense && !self.record.is_wrong_count() {
+        if !self.open && !self.record.links.is_in_past_tense && !self.record.is_wrong_count() {
             account.headline.subject.insert_str(0, "[resolved] ");
         }
         account
@@ -151,9 +151,9 @@ impl Problem {
         let lowest = self.shortfall.filter(|lowest| self.open && lowest.working < lowest.wanted)?;
         let bound = if lowest.partial && lowest.working > 0 { "at times only" } else { "at worst" };
         let state = if lowest.unknown > 0 { "known to work" } else { "working" };
-        let was_down = self.lowest(None).is_some_and(|measure| measure.worst_state() == ServiceState::Down);
+        let was_down = self.record.lowest(None).is_some_and(|measure| measure.worst_state() == ServiceState::Down);
         let group = if was_down && lowest.working > 0 { ", and none in one group" } else { "" };
-        let time = self.time_at_lowest(self.lowest(None)?).map(|time| format!(" {time}")).unwrap_or_default();
+        let time = self.time_at_lowest(self.record.lowest(None)?).map(|time| format!(" {time}")).unwrap_or_default();
         Some(format!("; {bound} {} of {} {state}{time}{group}", lowest.working, lowest.wanted))
     }
 
@@ -162,7 +162,7 @@ impl Problem {
         let missing = facts.described_stages().next().filter(|lead| lead.symptom.is_missing_from_nodes());
         let absence = missing.map(|lead| lead.symptom.phrase(Wording { tense, audience: Audience::Program }).state);
         let may_be = tense.pick("may be", "may have been");
-        match self.harm() {
+        match self.record.harm() {
             JobHarm::Down => format!("{} down", tense.is()),
             JobHarm::GroupDown => format!("{} a group down", tense.has()),
             JobHarm::Unknown if working_count.group.is_none() => format!("{may_be} down"),
@@ -190,7 +190,7 @@ impl Problem {
 
     /// Shortens the error in the sentence of an older release, which stored that error beside it.
     fn with_excerpt(&self, sentence: &str) -> String {
-        match &self.links.clues.error {
+        match &self.record.links.clues.error {
             Some(error) => sentence.replace(&error.text, &excerpt(&error.text)),
             None => sentence.to_owned(),
         }

@@ -168,6 +168,11 @@ impl Problem {
     /// The `check` of the audit's faults.
     pub const WRONG_COUNT: &str = super::check::WRONG_COUNT;
 
+    #[doc(hidden)]
+    pub fn is_wrong_count(&self) -> bool {
+        self.record.is_wrong_count()
+    }
+
     pub fn is_open_error(&self) -> bool {
         self.open && self.severity == ProblemSeverity::Error
     }
@@ -180,14 +185,5 @@ impl Problem {
     /// Returns `seconds` in words, such as `8 s` or `12 min`.
     pub fn duration(&self) -> Option<String> {
         Some(time_span(self.seconds?.saturating_mul(SECOND)))
-    }
-}
-
-#[doc(hidden)]
-impl std::ops::Deref for Problem {
-    type Target = ProblemRecord;
-
-    fn deref(&self) -> &ProblemRecord {
-        &self.record
     }
 }

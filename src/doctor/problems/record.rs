@@ -16,7 +16,7 @@ use crate::doctor::types::terms::{ProblemEvidence, ProblemObject, ProblemSeverit
 use crate::fsm::table::RowKey;
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct ProblemRecord {
+pub(crate) struct ProblemRecord {
     /// The ID that users see. It is empty in a wrong count and in an old row until [`Self::identified`] sets it.
     pub(crate) id: String,
     /// The check that found the leading symptom.
@@ -110,11 +110,7 @@ impl ProblemRecord {
 
     /// Returns the time in which the problem was open. If it still is, it has lasted until `now`.
     pub(crate) fn period(&self, now: Mark) -> Period {
-        Period {
-            earliest_end: self.earliest_end,
-            may_have_continued: self.may_have_continued,
-            ..Period::new(self.since, self.until, now)
-        }
+        Period::new(self.since, self.until, now).with_gap(self.earliest_end, self.may_have_continued)
     }
 }
 

@@ -82,7 +82,7 @@ impl Problem {
     }
 
     fn add_durations(&mut self, now: Mark) {
-        self.seconds = self.record.period(now).seconds;
+        self.seconds = self.record.period(now).seconds();
         let Some(lowest) = self.record.lowest(None) else { return };
         let end = self.until.unwrap_or(now);
         // A start that fails at once becomes a problem a moment after the job began to lack the allocation, so the

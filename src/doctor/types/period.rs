@@ -19,16 +19,16 @@ pub struct Period {
     /// `None` while the period goes on.
     pub until: Option<Mark>,
     /// Set if the period ended in a gap, between this moment and `until`.
-    pub(crate) earliest_end: Option<Mark>,
+    earliest_end: Option<Mark>,
     /// True if the state after that gap cannot show whether the period ended, so that `until` is not even a bound.
-    pub(crate) may_have_continued: bool,
+    may_have_continued: bool,
     /// The time between the two marks, whether or not they are certain. It is `None` if the log has no times.
-    pub seconds: Option<i64>,
+    nanos: Option<i64>,
 }
 
 /// What the evidence shows of a length of time. All numbers are nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Length {
+pub(crate) enum Length {
     Exact(i64),
     AtLeast(i64),
     AtMost(i64),
@@ -42,47 +42,117 @@ impl Period {
         // A wrong count can begin after `now`, among entries that were only counted.
         let begins_later = until.is_none() && since.index > now.index;
         let nanos = if begins_later { None } else { until.unwrap_or(now).since(since) };
-        let seconds = nanos.map(|nanos| nanos.max(0) / SECOND);
-        Period { since, until, earliest_end: None, may_have_continued: false, seconds }
+        Period { since, until, earliest_end: None, may_have_continued: false, nanos: nanos.map(|nanos| nanos.max(0)) }
     }
 
-    /// Returns the length in whole seconds. A bound of less than a second says nothing, so the length is then unknown.
-    pub fn length(self) -> Length {
-        let Some(seconds) = self.seconds else { return Length::Unknown };
-        let between_marks = seconds.saturating_mul(SECOND);
+    /// Adds what a ledger knows of an end in a gap.
+    pub(crate) fn with_gap(self, earliest_end: Option<Mark>, may_have_continued: bool) -> Self {
+        Period { earliest_end, may_have_continued, ..self }
+    }
 
-        if let Some(before_gap) = self.earliest_end.and_then(|end| end.since(self.since))
-            && before_gap >= SECOND
+    /// Returns the period from the first start to the last end of these periods, or `None` if there are none.
+    pub(crate) fn covering(periods: &[Period], now: Mark) -> Option<Self> {
+        let since = periods.iter().map(|period| period.since).min_by_key(|since| since.index)?;
+        if periods.iter().any(|period| period.until.is_none()) {
+            return Some(Period::new(since, None, now));
+        }
+        let until = periods.iter().filter_map(|period| period.until).max_by_key(|until| until.index);
+        // The whole cannot have ended before each of its parts can have.
+        let earliest_ends = periods.iter().filter_map(|period| period.earliest_end.or(period.until));
+        let earliest_end =
+            earliest_ends.max_by_key(|end| end.index).filter(|end| !end.or_earlier && Some(*end) != until);
+        let may_have_continued = periods.iter().any(|period| period.may_have_continued);
+        Some(Period::new(since, until, now).with_gap(earliest_end, may_have_continued))
+    }
+
+    /// Returns the whole seconds between the two marks, whether or not they are certain.
+    pub(crate) fn seconds(self) -> Option<i64> {
+        Some(self.nanos? / SECOND)
+    }
+
+    /// Returns the two moments between which the period ended, if a gap hides its end.
+    pub fn ended_between(self) -> Option<[Mark; 2]> {
+        Some([self.earliest_end?, Mark { or_earlier: false, ..self.until? }])
+    }
+
+    /// Returns the clause that must follow the moments of [`Period::ended_between`]. It can be empty.
+    pub fn doubt(self) -> &'static str {
+        if self.may_have_continued { ", unless it outlasted that gap" } else { "" }
+    }
+
+    /// Returns the length. A bound of less than a second says nothing, so the length is then unknown.
+    pub(crate) fn length(self) -> Length {
+        let Some(between_marks) = self.nanos else { return Length::Unknown };
+        if let Some(least) = self.earliest_end.and_then(|end| end.since(self.since))
+            && least >= SECOND
         {
-            let least = before_gap / SECOND * SECOND;
             let may_be_longer = self.since.or_earlier || self.may_have_continued;
             return if may_be_longer { Length::AtLeast(least) } else { Length::Between { least, most: between_marks } };
         }
         let may_be_shorter = self.until.is_some_and(|until| until.or_earlier);
         match (self.since.or_earlier, may_be_shorter) {
             (false, false) => Length::Exact(between_marks),
-            (true, false) if seconds > 0 => Length::AtLeast(between_marks),
-            (false, true) if seconds > 0 && !self.may_have_continued => Length::AtMost(between_marks),
+            (true, false) if between_marks >= SECOND => Length::AtLeast(between_marks),
+            (false, true) if between_marks >= SECOND && !self.may_have_continued => Length::AtMost(between_marks),
             _ => Length::Unknown,
         }
+    }
+
+    /// Returns words such as `7 min`, `at least 7 min` or `2 min to 7 min`, or `None` if the length is unknown.
+    pub fn length_words(self) -> Option<String> {
+        let length = self.length();
+        length.is_known().then(|| length.to_string())
     }
 }
 
 impl Length {
+    pub(crate) const ZERO: Length = Length::Exact(0);
     /// Returns a length of which `nanos` were measured. If `is_partial` is true, the whole can be longer.
     pub(crate) fn measured(nanos: i64, is_partial: bool) -> Self {
         if is_partial { Length::AtLeast(nanos) } else { Length::Exact(nanos) }
     }
 
+    /// Returns the lower bound, which is 0 if none is known.
+    pub(crate) fn least(self) -> i64 {
+        match self {
+            Length::Exact(least) | Length::AtLeast(least) | Length::Between { least, .. } => least,
+            Length::AtMost(_) | Length::Unknown => 0,
+        }
+    }
+
+    /// Returns the upper bound, if one is known.
+    pub(crate) fn most(self) -> Option<i64> {
+        match self {
+            Length::Exact(most) | Length::AtMost(most) | Length::Between { most, .. } => Some(most),
+            Length::AtLeast(_) | Length::Unknown => None,
+        }
+    }
+
+    /// Returns the length of two periods that do not overlap.
+    pub(crate) fn plus(self, other: Length) -> Length {
+        let least = self.least().saturating_add(other.least());
+        match self.most().zip(other.most()).map(|(first, second)| first.saturating_add(second)) {
+            None => Length::AtLeast(least),
+            Some(most) if most == least => Length::Exact(most),
+            Some(most) if least < SECOND => Length::AtMost(most),
+            Some(most) => Length::Between { least, most },
+        }
+    }
+
+    /// Returns false if the length has no bound that is worth saying.
+    pub(crate) fn is_known(self) -> bool {
+        !matches!(self, Length::Unknown | Length::AtLeast(..SECOND))
+    }
+
     /// Returns words such as `at least 7 min`. `span` words one number of nanoseconds.
     pub(crate) fn words(self, span: fn(i64) -> String) -> String {
         match self {
+            Length::Unknown | Length::AtLeast(..SECOND) => "unknown".to_owned(),
             Length::Exact(nanos) => span(nanos),
             Length::AtLeast(nanos) => format!("at least {}", span(nanos)),
             Length::AtMost(nanos) => format!("at most {}", span(nanos)),
             Length::Between { least, most } if span(least) == span(most) => span(most),
             Length::Between { least, most } => format!("{} to {}", span(least), span(most)),
-            Length::Unknown => "unknown".to_owned(),
         }
     }
 }
@@ -119,5 +189,14 @@ mod tests {
             Period { earliest_end: Some(at(15)), ..Period::new(at(10), Some(at(30).as_upper_bound()), at(99)) };
         assert_eq!(period.length(), Length::Between { least: 5 * SECOND, most: 20 * SECOND });
         assert_eq!(Period { may_have_continued: true, ..period }.length(), Length::AtLeast(5 * SECOND));
+    }
+
+    #[test]
+    fn a_sum_keeps_only_the_bounds_that_all_parts_have() {
+        let exact = Length::Exact(5 * SECOND);
+        assert_eq!(exact.plus(exact), Length::Exact(10 * SECOND));
+        assert_eq!(exact.plus(Length::AtMost(SECOND)), Length::Between { least: 5 * SECOND, most: 6 * SECOND });
+        assert_eq!(exact.plus(Length::Unknown), Length::AtLeast(5 * SECOND));
+        assert!(!Length::AtMost(SECOND).plus(Length::Unknown).is_known());
     }
 }

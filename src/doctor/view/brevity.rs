@@ -3,14 +3,14 @@
 use super::attribution::CauseAttribution;
 use super::incident::IncidentView;
 use super::report::DoctorReport;
-use crate::doctor::checks::{CheckId, Symptom};
+use crate::doctor::checks::Symptom;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::repair::{ProblemRepair, RepairBasis};
 
 impl Problem {
     /// Returns true if the problem's reason says what to change, even if nobody is known to have caused it.
     fn has_answer_in_reason(&self) -> bool {
-        let mut stages = self.links.facts.iter().flat_map(|facts| facts.described_stages());
+        let mut stages = self.record.links.facts.iter().flat_map(|facts| facts.described_stages());
         stages.any(|stage| match &stage.symptom {
             Symptom::CheckFailing(failing) => !failing.0.kind.is_about_job(),
             Symptom::TooFewRunning(shortfall) => shortfall.is_kept_from_node(),
@@ -20,11 +20,11 @@ impl Problem {
 
     /// Returns true if the plain facts of the job's allocations would add nothing.
     pub(super) fn is_explained(&self) -> bool {
-        let mut stages = self.links.facts.iter().flat_map(|facts| facts.described_stages());
+        let mut stages = self.record.links.facts.iter().flat_map(|facts| facts.described_stages());
         self.has_answer_in_reason()
             || stages.any(|stage| match &stage.symptom {
                 Symptom::TooFewRunning(shortfall) => shortfall.is_waiting_to_start(),
-                other => other.failure().is_some() || other.check() == CheckId::TasksEnded,
+                other => other.failure().is_some() || other.check().info().describes_tasks,
             })
             || self.cause.as_ref().is_some_and(|cause| cause.is_proven())
     }
@@ -46,7 +46,7 @@ impl<'p> IncidentView<'p> {
             attributions.retain(|attribution| !attribution.is_unknown() || attribution.is_of_stage());
         }
         self.attributions = attributions;
-        if self.problems().any(|problem| Some(&*problem.next) == self.next && problem.links.is_next_redundant) {
+        if self.problems().any(|problem| Some(&*problem.next) == self.next && problem.record.links.is_next_redundant) {
             self.next = None;
         }
     }
@@ -61,8 +61,8 @@ impl<'p> IncidentView<'p> {
         let mut causes = self.attributions.iter().filter_map(CauseAttribution::act);
         if self.is_short
             && let Some(owner) = self.problems().find(|problem| problem.repair.as_ref() == Some(repair))
-            && let Some(note) = &owner.links.note_beside_cause
-            && causes.any(|cause| owner.links.repair_basis == Some(RepairBasis::Update(cause.index)))
+            && let Some(note) = &owner.record.links.note_beside_cause
+            && causes.any(|cause| owner.record.links.repair_basis == Some(RepairBasis::Update(cause.index)))
         {
             return if note.is_empty() { None } else { Some(note) };
         }

@@ -27,13 +27,13 @@ impl<'p> EndingView<'p> {
         if incident.problems.iter().any(|problem| problem.open) {
             return None;
         }
-        let weight = |problem: &Problem| (problem.is_outage(), problem.object_kind == ProblemObject::Job);
+        let weight = |problem: &Problem| (problem.record.is_outage(), problem.object_kind == ProblemObject::Job);
         let last = *incident
             .problems
             .iter()
             .max_by_key(|problem| (weight(problem), problem.until.map(|until| until.index)))?;
         let view = EndingView::of(last)?;
-        let others = || incident.problems.iter().filter(|other| other.object_key() != last.object_key());
+        let others = || incident.problems.iter().filter(|other| other.record.object_key() != last.record.object_key());
         let peers: Vec<_> = others().filter(|other| weight(other) == weight(last)).collect();
         let names_object = if peers.is_empty() {
             others().any(|other| ends_after(other, last))
@@ -56,7 +56,8 @@ impl<'p> EndingView<'p> {
     pub(super) fn speaks_for(self, other: &Problem) -> bool {
         // The loss of one node can end in the usual way for dozens of jobs.
         let is_usual = self.ending.kind == EndingKind::ByItself;
-        self.holds_for(other) && (!self.names_object || is_usual || other.object_key() == self.problem.object_key())
+        self.holds_for(other)
+            && (!self.names_object || is_usual || other.record.object_key() == self.problem.record.object_key())
     }
 
     /// Returns the statement with the moment of its act, and without a full stop. Times of `today` need no date.

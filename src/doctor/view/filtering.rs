@@ -93,7 +93,7 @@ fn facts<'p>(problem: &'p Problem, replay: Option<&'p Replay>) -> Result<Facts<'
     facts.deployments = ids(&evidence.deployments);
     facts.sender =
         problem.cause.as_ref().and_then(|cause| cause.accessor.as_ref().or(cause.by.as_ref())).map(Into::into);
-    for job in problem.providing_jobs() {
+    for job in problem.record.providing_jobs() {
         let namespace = Some((*job.namespace).into());
         facts.add_job(JobFact {
             namespace,
@@ -108,7 +108,7 @@ fn facts<'p>(problem: &'p Problem, replay: Option<&'p Replay>) -> Result<Facts<'
         facts.add_job(in_namespace);
         return Ok(facts);
     }
-    let is_about_children = !evidence.jobs.is_empty() || problem.check == Problem::WRONG_COUNT;
+    let is_about_children = !evidence.jobs.is_empty() || problem.is_wrong_count();
     let parent = if is_about_children { &*problem.object } else { "" };
     for id in evidence.jobs.iter().chain([&problem.object]) {
         let job = replay.and_then(|replay| replay.state().job(&JobKey::new(namespace, &**id)));

@@ -6,19 +6,20 @@
 use foldhash::HashSet;
 
 use super::attribution::CauseAttribution;
-use super::clock::{ViewClock, ViewPeriod};
+use super::clock::ViewClock;
 use super::ending::EndingView;
 use super::reason;
 use super::repeats::RepeatSummary;
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::FIRST_ATTEMPT;
-use crate::doctor::checks::{CheckFamily, CheckId};
+use crate::doctor::checks::CheckFamily;
 use crate::doctor::incidents::Incident;
 use crate::doctor::problems::headline::ViewHeadline;
 use crate::doctor::problems::hint::ProblemHint;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::repair::ProblemRepair;
 
+use crate::doctor::types::period::Period;
 use crate::doctor::types::terms::ProblemSeverity;
 
 /// If a filter leaves at most this many problems of an incident, the view is about them and not about the incident.
@@ -33,7 +34,7 @@ pub struct ProblemView<'p> {
     pub reason: Option<String>,
     /// The reason without the name that the headline has already given.
     pub reason_below_headline: Option<String>,
-    pub period: ViewPeriod,
+    pub period: Period,
     /// The attributions that the view of the incident lacks.
     pub attributions: Vec<CauseAttribution<'p>>,
     /// `None` also if the view of the incident says how the problem ended.
@@ -55,7 +56,7 @@ pub struct IncidentView<'p> {
     pub reason_below_headline: Option<String>,
     /// The problem that the headline and the reason describe, if they describe one.
     pub lead: Option<&'p Problem>,
-    pub period: ViewPeriod,
+    pub period: Period,
     /// The start of the incident, if `period` is that of a problem which began later.
     pub earlier_start: Option<Mark>,
     /// Set if `period` is that of a problem which ended before its object had recovered.
@@ -81,7 +82,7 @@ pub struct IncidentView<'p> {
     /// The listed problems that also stand for others of this incident.
     pub(super) folded: Vec<(&'p Problem, RepeatSummary)>,
     /// This period covers all listed problems. `period` can be shorter.
-    pub(super) whole_period: ViewPeriod,
+    pub(super) whole_period: Period,
     pub(super) clock: ViewClock,
     /// True once [`IncidentView::shorten`] has been called.
     pub(super) is_short: bool,
@@ -100,7 +101,7 @@ fn is_clearly_before(start: Mark, other: Mark) -> bool {
 }
 
 fn is_maintenance(problem: &Problem) -> bool {
-    CheckId::named(&problem.check).is_some_and(|check| check.info().family == CheckFamily::Maintenance)
+    problem.record.check.is_of(CheckFamily::Maintenance)
 }
 
 impl<'p> Incident<'p> {
@@ -151,7 +152,7 @@ impl<'p> Incident<'p> {
     pub(crate) fn is_routine_drain(&self) -> bool {
         !self.open
             && self.problems.iter().all(|problem| is_maintenance(problem))
-            && self.problems.iter().any(|problem| problem.check == CheckId::DrainUnfinished.name())
+            && self.problems.iter().any(|problem| problem.record.check.info().is_some_and(|check| check.is_drain))
     }
 
     /// Returns the problems apart from drains and ineligible nodes, or all of them if the incident has no others.
@@ -165,15 +166,15 @@ impl<'p> Incident<'p> {
         let is_part =
             !self.is_whole && self.objects > 1 && first.open && self.brief.is_none_or(|brief| !brief.only_counts_jobs);
         let mut view = IncidentView {
-            period: ViewPeriod::of(first, whole.clock),
+            period: first.record.period(whole.clock.now),
             earlier_start: (is_all_of_it && is_clearly_before(self.since, first.since)).then_some(self.since),
             attributions: first.attributions(),
             ending: EndingView::of(first),
             part_of: is_part.then(|| whole.headline.to_string()),
             ..whole
         };
-        // A deployment that has stalled is no better when Nomad fails it, so it lasts until its incident ends.
-        if first.check == CheckId::DeploymentStalled.name() && view.ending.is_none() && whole.ending.is_some() {
+        let lasts_with_incident = first.record.check.info().is_some_and(|check| check.lasts_with_incident);
+        if lasts_with_incident && view.ending.is_none() && whole.ending.is_some() {
             view.period = whole.period;
             view.ending = whole.ending;
             view.earlier_start = None;
@@ -196,10 +197,10 @@ impl<'p> Incident<'p> {
     /// Returns the later end of the incident, if the lead's symptom returned or was never mended. An incident of several
     /// objects can be open because of another one.
     fn end_after(&self, lead: &Problem, until: Mark) -> Option<LaterEnd> {
-        if self.open && self.objects == 1 && lead.has_ended_unmended() {
+        if self.open && self.objects == 1 && lead.record.has_ended_unmended() {
             return Some(LaterEnd::StillOpen);
         }
-        let repeats = self.problems.iter().filter(|other| other.key() == lead.key());
+        let repeats = self.problems.iter().filter(|other| other.record.key() == lead.record.key());
         let last = repeats.filter_map(|problem| problem.until).max_by_key(|end| end.index)?;
         (last.index > until.index).then_some(LaterEnd::At(last))
     }
@@ -244,7 +245,7 @@ impl<'p> IncidentView<'p> {
     /// Returns the headline for an output that also gives the length of the period, so that no length appears twice.
     pub fn headline_beside_period(&self) -> ViewHeadline {
         let mut headline = self.headline.clone();
-        if headline.lasted == self.period.length() {
+        if headline.lasted == self.period.length_words() {
             headline.lasted = None;
         }
         headline
@@ -282,7 +283,7 @@ impl<'p> IncidentView<'p> {
                 && attribution.adds_to(&self.attributions)
                 && !self.omits_setting(attribution)
         });
-        let period = ViewPeriod::of(problem, self.clock);
+        let period = problem.record.period(self.clock.now);
         let shares_ending = self.ending.is_some_and(|ending| ending.speaks_for(problem));
         let ending = if shares_ending { None } else { EndingView::of(problem) };
         ProblemView { problem, headline, reason: account.reason, reason_below_headline, period, attributions, ending }
@@ -316,7 +317,7 @@ impl<'p> Incident<'p> {
     /// Returns the hints of the incident's problems, each once. The first hint of every problem comes before the others.
     pub(crate) fn hints(&self) -> Vec<ProblemHint> {
         let mut hints: Vec<_> =
-            self.problems.iter().flat_map(|problem| problem.links.hints.iter().cloned().enumerate()).collect();
+            self.problems.iter().flat_map(|problem| problem.record.links.hints.iter().cloned().enumerate()).collect();
         hints.sort_by_key(|(position, _)| *position);
         let mut seen = HashSet::default();
         hints.into_iter().map(|(_, hint)| hint).filter(|hint| seen.insert(hint.clone())).collect()

@@ -48,9 +48,9 @@ enum IdKind {
 fn ids_of(problem: &Problem) -> [(IdKind, String); 4] {
     [
         (IdKind::Problem, problem.id.clone()),
-        (IdKind::Incident, incident_id(problem)),
-        (IdKind::Page, problem.page_id()),
-        (IdKind::Page, problem.error_id()),
+        (IdKind::Incident, incident_id(&problem.record)),
+        (IdKind::Page, problem.record.page_id()),
+        (IdKind::Page, problem.record.error_id()),
     ]
 }
 

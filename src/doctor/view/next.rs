@@ -7,7 +7,6 @@ use crate::cluster::acts::job_changes::JobChange;
 use crate::cluster::acts::operations::{Operation, OperationKind};
 use crate::cluster::acts::short;
 use crate::doctor::causes::cause::ProblemCause;
-use crate::doctor::checks::CheckId;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::incidents::Incident;
 use crate::doctor::problems::problem::Problem;
@@ -29,11 +28,11 @@ impl NextCommand {
         if let Some(history) = problem.cause.as_ref().and_then(NextCommand::listing_parts) {
             return history;
         }
-        match (problem.command_of_check(), &problem.cause, &problem.repair) {
+        match (problem.record.command_of_check(), &problem.cause, &problem.repair) {
             (NextCommand::History(_), None, Some(repair)) => NextCommand::Repair(repair.command.clone()),
             // The cause already says what happened to this allocation, and the history adds what became of its job.
             (NextCommand::Why(_), Some(_), _) if problem.object_kind == ProblemObject::Job => {
-                NextCommand::History(vec![format!("job:{}", problem.object_key())])
+                NextCommand::History(vec![format!("job:{}", problem.record.object_key())])
             }
             (NextCommand::History(_), Some(_), _) if problem.object_kind == ProblemObject::Scheduler => {
                 NextCommand::History(Vec::new())
@@ -51,7 +50,7 @@ impl NextCommand {
 
     /// Returns a command that prints the fields which the blamed version changed. Without a log, only Nomad can.
     fn showing_update(problem: &Problem, replayable: Option<&RangeInclusive<Index>>) -> Option<Self> {
-        let (job, entry) = problem.blamed_update()?;
+        let (job, entry) = problem.record.blamed_update()?;
         let LiveDetail::VersionChanges { entry: submitted, command } = problem.live_detail()? else { return None };
         if *submitted != entry {
             return None;
@@ -115,7 +114,7 @@ pub(super) fn operation_history(cause: &ProblemCause) -> Option<NextCommand> {
 
 impl Problem {
     pub(super) fn live_detail(&self) -> Option<&LiveDetail> {
-        if self.open { self.links.live_detail.as_deref() } else { None }
+        if self.open { self.record.links.live_detail.as_deref() } else { None }
     }
 
     /// Returns the command for what only the client of an allocation knows.
@@ -137,10 +136,8 @@ impl Problem {
         let lacks_output =
             matches!(source, CommandSource::Cluster { has_output: false }) && self.output_source().is_some();
         self.record.links.is_next_redundant = match &command {
-            // The history of a blocked job only has the reason again.
             NextCommand::History(arguments) => {
-                arguments.len() == 1
-                    && matches!(CheckId::named(&self.check), Some(CheckId::Unplaceable | CheckId::MissingVolume))
+                arguments.len() == 1 && self.record.check.info().is_some_and(|check| check.has_only_reason_in_history)
             }
             NextCommand::Why(_) => !lacks_output && self.live_detail() == Some(&LiveDetail::ChecksInConsul),
             _ => false,
@@ -165,7 +162,7 @@ impl<'p> Incident<'p> {
         };
         let open = self.problems.iter().filter(|problem| problem.open);
         let lead = open.min_by_key(|problem| {
-            (!problem.quotes_error(), !has_cause(problem), problem.severity, problem.links.is_next_redundant)
+            (!problem.quotes_error(), !has_cause(problem), problem.severity, problem.record.links.is_next_redundant)
         })?;
         if lead.question_for_client().is_some() {
             return Some(&lead.next);

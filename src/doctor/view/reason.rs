@@ -2,7 +2,6 @@
 //!
 //! Alerts and reports can show a reason without its headline, so theirs begins with the name.
 
-use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::problems::headline::Account;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::types::wording::Audience;
@@ -11,15 +10,15 @@ use crate::doctor::types::wording::Audience;
 pub(super) fn below_headline(problem: &Problem, account: &Account, audience: Audience) -> Option<String> {
     let whole = account.reason.as_ref()?;
     // A wrong count, and a problem that an older release has stored, have only their whole sentence.
-    let Some(facts) = problem.links.facts.as_deref() else { return Some(whole.clone()) };
+    let Some(facts) = problem.record.links.facts.as_deref() else { return Some(whole.clone()) };
     let lead = match facts.described_stages().next() {
-        Some(lead) if !matches!(lead.symptom, Symptom::Older(_)) => lead,
+        Some(lead) if !lead.symptom.is_older() => lead,
         _ => return Some(whole.clone()),
     };
     let state = lead.symptom.phrase(lead.wording(audience)).state;
     let is_in_headline = account.headline.state.as_ref().is_some_and(|headline| headline.starts_with(&state));
-    // A template that waits for a value says enough without "it is blocked".
-    let clause = if is_in_headline || lead.symptom.check() == CheckId::TemplateWaiting {
+
+    let clause = if is_in_headline || lead.symptom.check().info().is_clear_from_details {
         facts.details(audience)
     } else {
         format!("it {}", facts.symptoms(audience))

@@ -8,7 +8,7 @@ use std::mem::{Discriminant, discriminant};
 use foldhash::HashMap;
 use jiff::SignedDuration;
 
-use super::clock::{ViewClock, ViewPeriod};
+use super::clock::ViewClock;
 use super::incident::IncidentView;
 use super::report::DoctorReport;
 use crate::cluster::health::Mark;
@@ -17,9 +17,11 @@ use crate::cluster::health::thresholds::SeriesLimits;
 use crate::cluster::words::{Tense, first_few, length_class};
 use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
+use crate::doctor::problems::check::ProblemCheck;
 use crate::doctor::problems::ending::EndingKind;
 use crate::doctor::problems::identity::ProblemKey;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::types::period::Period;
 use crate::doctor::types::terms::{ProblemObject, ProblemSeverity};
 use crate::doctor::types::wording::{Audience, Wording};
 use crate::types::JobKey;
@@ -38,12 +40,12 @@ pub struct RepeatSummary {
     count: usize,
     since: Mark,
     until: Mark,
-    longest: ViewPeriod,
+    longest: Period,
 }
 
 impl RepeatSummary {
     /// Returns `None` if the periods are too few to fold.
-    fn of(periods: &[ViewPeriod]) -> Option<Self> {
+    fn of(periods: &[Period]) -> Option<Self> {
         if periods.len() < FEWEST_FOLDED {
             return None;
         }
@@ -51,13 +53,14 @@ impl RepeatSummary {
             count: periods.len(),
             since: periods.iter().map(|period| period.since).min_by_key(|at| at.index)?,
             until: periods.iter().filter_map(|period| period.until).max_by_key(|at| at.index)?,
-            longest: *periods.iter().max_by_key(|period| period.seconds)?,
+            longest: *periods.iter().max_by_key(|period| period.seconds())?,
         })
     }
 
     /// Returns the words that follow a subject, such as `happened 50 times between …`.
     pub fn words(&self, moment: impl Fn(Mark) -> String) -> String {
-        let longest = self.longest.length().map(|length| format!("; the longest lasted {length}")).unwrap_or_default();
+        let longest =
+            self.longest.length_words().map(|length| format!("; the longest lasted {length}")).unwrap_or_default();
         format!("happened {} times between {}, and {}{longest}", self.count, moment(self.since), moment(self.until))
     }
 }
@@ -66,7 +69,7 @@ impl RepeatSummary {
 #[derive(PartialEq, Eq, Hash)]
 struct RepeatKey<'p> {
     key: ProblemKey,
-    check: &'p str,
+    check: &'p ProblemCheck,
     is_outage: bool,
     is_error: bool,
     length_class: i64,
@@ -89,8 +92,8 @@ impl<'p> RepeatKey<'p> {
             act: cause.act.as_deref().map(|act| (&act.object, discriminant(&act.change))),
         });
         RepeatKey {
-            key: problem.key(),
-            check: &problem.check,
+            key: problem.record.key(),
+            check: &problem.record.check,
             is_outage: problem.outage,
             is_error: problem.severity == ProblemSeverity::Error,
             length_class: length_class(problem.seconds.unwrap_or(0)),
@@ -102,11 +105,11 @@ impl<'p> RepeatKey<'p> {
 
 /// Returns the pattern of the problem's error, or else the way in which its task or its run ended.
 fn error_of(problem: &Problem) -> Option<String> {
-    if let Some(error) = &problem.links.clues.error {
+    if let Some(error) = &problem.record.links.clues.error {
         return Some(error.pattern.clone());
     }
     let wording = Wording { tense: Tense::Past, audience: Audience::Program };
-    problem.stage_facts().find_map(|stage| match &stage.symptom {
+    problem.record.stage_facts().find_map(|stage| match &stage.symptom {
         Symptom::RunsFailing(runs) => Some(runs.outcome.words()),
         other => Some(wording.failure(other.failure()?)),
     })
@@ -155,7 +158,7 @@ impl<'p> IncidentView<'p> {
     fn fold_problems(&mut self) {
         let mut hidden: BTreeSet<&str> = BTreeSet::new();
         for alike in grouped(self.problems(), |problem| RepeatKey::of(problem)) {
-            let periods: Vec<_> = alike.iter().map(|problem| ViewPeriod::of(problem, self.clock)).collect();
+            let periods: Vec<_> = alike.iter().map(|problem| problem.record.period(self.clock.now)).collect();
             if let Some(repeats) = RepeatSummary::of(&periods)
                 && let Some((&shown, rest)) = alike.split_first()
             {
@@ -178,11 +181,11 @@ impl DoctorReport {
         let faults = self
             .distinct_problems()
             .filter(|problem| problem.object_kind == ProblemObject::Job && has_gone_wrong(problem));
-        grouped(faults, |problem| problem.key()).into_iter().filter(|alike| alike.len() >= FEWEST_RETURNS)
+        grouped(faults, |problem| problem.record.key()).into_iter().filter(|alike| alike.len() >= FEWEST_RETURNS)
     }
 
     pub(crate) fn jobs_with_repeats(&self) -> BTreeSet<JobKey> {
-        self.repeated_problems().filter_map(|alike| Some(alike.first()?.object_key())).collect()
+        self.repeated_problems().filter_map(|alike| Some(alike.first()?.record.object_key())).collect()
     }
 
     /// Returns a sentence that names the jobs whose problems keep returning, if there are any.
@@ -218,7 +221,7 @@ impl DoctorReport {
         let series = EventSeries::last_of(problems.iter().map(|problem| problem.since), RETURNS)?;
         let last = problems.last()?;
         let was_given_up = last.ending.as_ref().is_some_and(|ending| ending.kind == EndingKind::GivenUp);
-        if was_given_up || (!last.open && self.taken_down.contains(&last.object_key())) {
+        if was_given_up || (!last.open && self.taken_down.contains(&last.record.object_key())) {
             return None;
         }
         let last_seen = last.until.unwrap_or(self.at);
@@ -228,5 +231,5 @@ impl DoctorReport {
 
 /// Returns true for a fault. A wait that is part of each deploy, such as that for a promotion, returns by design.
 fn has_gone_wrong(problem: &Problem) -> bool {
-    problem.links.is_fault || problem.is_outage() || problem.severity == ProblemSeverity::Error
+    problem.record.links.is_fault || problem.record.is_outage() || problem.severity == ProblemSeverity::Error
 }

@@ -13,7 +13,7 @@ use crate::audit::fault::Fault;
 use crate::cluster::coverage::CoverageLimits;
 use crate::cluster::health::Mark;
 use crate::doctor::advice::final_pass;
-use crate::doctor::checks::CheckId;
+use crate::doctor::checks::CheckFamily;
 use crate::doctor::incidents::{self, Incident, IncidentSummary};
 use crate::doctor::problems::identity::assign_ids;
 use crate::doctor::problems::operations::complete_operations;
@@ -234,13 +234,13 @@ impl DoctorReport {
 
     /// Returns a test that rejects the ended problem of a run if a problem of its parent continues it.
     fn distinct_filter(&self) -> impl Fn(&&Problem) -> bool {
-        let of_parents = self.problems.iter().filter(|problem| problem.check == CheckId::RunsFailing.name());
+        let of_parents = self.problems.iter().filter(|problem| problem.record.check.is_of(CheckFamily::FailedRuns));
         let by_start: BTreeMap<_, _> =
             of_parents.map(|parent| ((&parent.namespace, &parent.object, parent.since.index), parent)).collect();
         move |problem| {
             let Some(until) = problem.until else { return true };
             let [first, last] = [Index(0), until.index].map(|entry| (&problem.namespace, &problem.object, entry));
-            by_start.range(first..=last).next_back().is_none_or(|(_, parent)| !problem.is_continued_by(parent))
+            by_start.range(first..=last).next_back().is_none_or(|(_, parent)| !problem.record.is_continued_by(parent))
         }
     }
 

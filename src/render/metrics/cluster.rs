@@ -38,7 +38,7 @@ pub(super) fn add(families: &mut Families, observation: &Observation, limit: usi
         "Incidents, problems, jobs and namespaces of incidents that --metrics-limit leaves without series.",
         dropped,
     );
-    let wrong_counts = problems.iter().filter(|problem| problem.check == Problem::WRONG_COUNT).count();
+    let wrong_counts = problems.iter().filter(|problem| problem.is_wrong_count()).count();
     families.gauge("wrong_counts", "Jobs whose summary is wrong now.", wrong_counts as f64);
     incidents.truncate(limit);
     if problems.len() > limit {
@@ -168,13 +168,13 @@ fn add_errors(families: &mut Families, problems: &[&Problem], incidents: &[Incid
     let mut series = BTreeMap::new();
     for problem in errors {
         let Some(page) = pages.get(&*problem.incident) else { continue };
-        series.entry(problem.error_id()).or_insert_with_key(|error| {
+        series.entry(problem.record.error_id()).or_insert_with_key(|error| {
             Series::new(problem.since.index.0 as f64)
                 .label("error", error)
                 .label("incident", &problem.incident)
                 .label("page", page)
                 .text("namespace", problem.namespace.as_deref().unwrap_or_default())
-                .label("predates_cause", if problem.predates_cause() { "true" } else { "" })
+                .label("predates_cause", if problem.record.predates_cause() { "true" } else { "" })
         });
     }
     let help = "The entry at which an open error began, at the latest. `error` and `page` follow from what is broken.";

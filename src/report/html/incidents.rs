@@ -241,7 +241,7 @@ fn when(period: &str) -> Markup {
 
 /// The whole text of the `problem` is the tooltip of the headline.
 fn headline(headline: &ViewHeadline, problem: Option<&Problem>) -> Markup {
-    html! { strong title=[problem.map(|problem| visible(&problem.local_text()))] { (visible(&headline.to_string())) } }
+    html! { strong title=[problem.map(|problem| visible(&problem.record.local_text()))] { (visible(&headline.to_string())) } }
 }
 
 fn not_listed(count: usize, noun: &str) -> Markup {

@@ -14,7 +14,7 @@ use super::section::PageSection;
 use super::table::{TableRow, table};
 use super::text::{Moments, command, more, visible, with_code};
 use crate::cluster::words::{capitalized, counted};
-use crate::doctor::{Mark, Problem, ProblemCause, ProblemObject, check_words};
+use crate::doctor::{Mark, Problem, ProblemCause, ProblemObject};
 use crate::report::axis::TimeAxis;
 use crate::report::fit::Allowance;
 use crate::report::lanes::{self, ActMark, TimelineLane};
@@ -210,13 +210,13 @@ impl Drawing<'_> {
         let look = look(problem);
         let top = DOTS + row * ROW;
         let older = if problem.since.or_earlier || self.axis.begins_after(problem.since) { "… " } else { "" };
-        let label = format!("{older}{} {}", look.sign, check_words(&problem.check));
+        let label = format!("{older}{} {}", look.sign, problem.record.check.noun());
         let letters = (label.chars().count() + 1) as f64;
         let is_alone = all.iter().filter(|bar| bar.row == row).count() == 1;
         let fits = width > letters * WIDE_LETTER;
         html! {
             svg.(look.class) x=(percent(left)) y=(top) width=(percent(width)) height=(ROW - 3) {
-                title { (visible(&problem.local_text())) }
+                title { (visible(&problem.record.local_text())) }
                 rect width="100%" height="100%" {}
                 @if fits { text.long[width < letters * NARROW_LETTER] x="4" y="11" { (label) } }
             }

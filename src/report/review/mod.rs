@@ -120,7 +120,7 @@ impl PeriodReview {
             let (Some(service), Some(log)) = (self.services.get_mut(&job), logs.get_mut(&job)) else { continue };
             log.first_start.note_problem(problem.since.index);
             service.has_serious_problem |= is_serious;
-            if problem.is_outage() && (problem.outage || problem.shortfall.is_some()) {
+            if problem.record.is_outage() && (problem.outage || problem.shortfall.is_some()) {
                 service.outages += 1;
                 service.open_outages += usize::from(problem.open);
                 let since = problem.since.time.map(|time| self.clock.covered_by(time)).unwrap_or_default();

@@ -5,7 +5,7 @@
 
 use super::{FEW_PROBLEMS, PostMortemRow, RowKind};
 use crate::cluster::words::counted;
-use crate::doctor::{Mark, Problem, ProblemStage, check_words};
+use crate::doctor::{Mark, Problem, ProblemStage};
 use crate::report::outline::{IncidentRank, NumberedIncident};
 
 /// A moment in the history of one problem.
@@ -20,20 +20,20 @@ pub(in crate::report) fn problem_events(problem: &Problem) -> Vec<ProblemEvent> 
     let (first, later): (Vec<&ProblemStage>, _) =
         problem.informative_stages().partition(|stage| !stage.since.is_after(problem.since));
     let words = match first.first() {
-        Some(stage) => check_words(&stage.check),
-        None if problem.is_outage() && !later.is_empty() => "too few allocations working".to_owned(),
-        None => check_words(&problem.check),
+        Some(stage) => stage.check_id.noun(),
+        None if problem.record.is_outage() && !later.is_empty() => "too few allocations working".to_owned(),
+        None => problem.record.check.noun(),
     };
     let mut events = vec![ProblemEvent { at: problem.since, kind: RowKind::Began, words }];
-    if problem.is_outage() {
+    if problem.record.is_outage() {
         events.extend(later.iter().map(|stage| ProblemEvent {
             at: stage.since,
             kind: RowKind::Changed,
-            words: check_words(&stage.check),
+            words: stage.check_id.noun(),
         }));
     }
     let has_recovered = problem.ending.as_ref().is_some_and(|ending| ending.recovered);
-    let words = if has_recovered { "recovered".to_owned() } else { check_words(&problem.check) };
+    let words = if has_recovered { "recovered".to_owned() } else { problem.record.check.noun() };
     if let Some(at) = problem.until {
         events.push(ProblemEvent { at, kind: RowKind::Ended, words });
     }
@@ -65,8 +65,8 @@ pub(super) fn rows(numbered: &NumberedIncident<'_>) -> Vec<PostMortemRow> {
 /// Returns true if `problem` ended without being fixed, while `next`, a later problem of the same object, went on.
 fn is_superseded_by(problem: &Problem, next: &Problem) -> bool {
     let Some(until) = problem.until else { return false };
-    problem.has_ended_unmended()
-        && problem.object_key() == next.object_key()
+    problem.record.has_ended_unmended()
+        && problem.record.object_key() == next.record.object_key()
         && (problem.since.index.next()..=until.index).contains(&next.since.index)
         && next.until.is_none_or(|end| end.index > until.index)
 }
@@ -75,7 +75,7 @@ fn notable_rows(NumberedIncident { number, incident, .. }: &NumberedIncident<'_>
     let problems = incident.notable_problems();
     let mut rows = Vec::new();
     for problem in &problems {
-        if problems.len() <= FEW_PROBLEMS && problems.iter().any(|other| problem.is_covered_by(other)) {
+        if problems.len() <= FEW_PROBLEMS && problems.iter().any(|other| problem.record.is_covered_by(other)) {
             continue;
         }
         let omits_end = problems.len() <= FEW_PROBLEMS && problems.iter().any(|other| is_superseded_by(problem, other));

@@ -45,7 +45,7 @@ impl ProblemSource<'_> {
     fn sender_of_cause(self, problem: &Problem, filter: &Filter) -> Result<Cow<'static, str>, Error> {
         let Some(cause) = &problem.cause else { return Ok("".into()) };
         // The cause of a wrong count has no accessor, and names no server, client or workload.
-        if problem.record.is_wrong_count()
+        if problem.is_wrong_count()
             && let Some(sender) = self.sender_of_entry(cause.index, filter)?
         {
             return Ok(sender);

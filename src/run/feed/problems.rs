@@ -24,7 +24,7 @@ impl ProblemFeed {
     pub fn start_over(&mut self, cause: StartCause) {
         // A problem is never retracted. It stays open until a replay lacks it.
         for problem in self.open.start_over(cause) {
-            self.open.insert(problem.key(), Index(0), problem);
+            self.open.insert(problem.record.key(), Index(0), problem);
         }
     }
 
@@ -32,7 +32,7 @@ impl ProblemFeed {
         let (open, mut news): (Vec<_>, Vec<_>) = problems.into_iter().partition(|problem| problem.open);
         self.keep_newly_ended(&mut news, &open, now.index);
         let [ended, listed] =
-            [&news, &open].map(|problems| problems.iter().map(|problem| problem.key()).collect::<HashSet<_>>());
+            [&news, &open].map(|problems| problems.iter().map(|problem| problem.record.key()).collect::<HashSet<_>>());
         self.open.remove_if(|key, _| ended.contains(key));
         for mut gone in self.open.remove_if(|key, _| !listed.contains(key)) {
             gone.open = false;
@@ -42,7 +42,7 @@ impl ProblemFeed {
             news.push(gone);
         }
         for problem in open {
-            let previous = self.open.insert(problem.key(), now.index, problem.clone());
+            let previous = self.open.insert(problem.record.key(), now.index, problem.clone());
             if previous.is_none_or(|previous| previous.severity != problem.severity || previous.check != problem.check)
             {
                 news.push(problem);
@@ -58,13 +58,13 @@ impl ProblemFeed {
         let already_printed = std::mem::take(&mut self.ended_early);
         if now != last_reported {
             ended.retain(|problem| {
-                problem.closed().unwrap_or(now) > last_reported && !already_printed.contains(&problem.id)
+                problem.record.closed().unwrap_or(now) > last_reported && !already_printed.contains(&problem.id)
             });
             return;
         }
         // No entry has arrived, so only the passing of time can have ended a problem.
         for problem in std::mem::take(ended) {
-            let was_open = self.open.get(&problem.key()).is_some_and(|printed| printed.id == problem.id);
+            let was_open = self.open.get(&problem.record.key()).is_some_and(|printed| printed.id == problem.id);
             let has_just_ended = was_open && open.iter().all(|still_open| still_open.id != problem.id);
             if has_just_ended || already_printed.contains(&problem.id) {
                 self.ended_early.insert(problem.id.clone());

@@ -50,7 +50,7 @@ impl FrontPage {
 
 /// As for a log, only a wrong count that does harm makes the exit code 1.
 fn verdict(report: &DoctorReport) -> AuditVerdict {
-    if report.problems.iter().any(|problem| problem.check == Problem::WRONG_COUNT && problem.is_open_error()) {
+    if report.problems.iter().any(|problem| problem.is_wrong_count() && problem.is_open_error()) {
         AuditVerdict::Findings
     } else if report.complete {
         AuditVerdict::Clean

@@ -133,7 +133,7 @@ impl FrontPage {
 /// Returns the headlines of the open incidents, and then the audit. The filter has removed `unlisted` open problems.
 fn problem_cards(mut report: DoctorReport, unlisted: usize, audit: &AuditAnswer, is_verbose: bool) -> Vec<Card> {
     // The audit explains wrong counts in full.
-    report.problems.retain(|problem| problem.check != Problem::WRONG_COUNT);
+    report.problems.retain(|problem| !problem.is_wrong_count());
     let mut cards = vec![DiagnosisCards::new(&report, false).overview()];
     cards.extend(text::overview(audit, report.totals().open_words().as_deref(), is_verbose));
     // The audit's totals, which are the last card, have counted the wrong counts outside the filter.

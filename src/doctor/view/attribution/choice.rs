@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::{CauseAttribution, CauseFinding, StageOrder};
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::room::FreeRoom;
-use crate::doctor::checks::CheckId;
+
 use crate::doctor::incidents::Incident;
 use crate::doctor::problems::problem::{Problem, ProblemStage};
 
@@ -24,7 +24,7 @@ impl Problem {
         if self.never_worked && self.known_cause().is_some() {
             all.push(CauseAttribution::of(self.never_worked_finding()));
         }
-        if let Some(facts) = self.links.facts.as_deref()
+        if let Some(facts) = self.record.links.facts.as_deref()
             && !facts.errors.is_empty()
         {
             all.push(CauseAttribution::of(CauseFinding::Errors(facts)));
@@ -46,13 +46,10 @@ impl Problem {
     /// Returns the problem's own cause, then its second suspect, and then the other causes of its stages.
     fn attributions_of_stages(&self) -> Vec<CauseAttribution<'_>> {
         let shares_cause = |stage: &&ProblemStage| has_same_act(stage.cause.as_ref(), self.cause.as_ref());
-        let leading = self.links.facts.as_ref().and_then(|facts| self.stages.get(*facts.described.first()?));
+        let leading = self.record.links.facts.as_ref().and_then(|facts| self.stages.get(*facts.described.first()?));
         // A vague stage, such as the first failure of a crash loop, says nothing new unless the text begins with it.
-        let is_distinct = |stage: &&ProblemStage| {
-            stage.cause.is_some()
-                || Some(*stage) == leading
-                || CheckId::named(&stage.check).is_none_or(|check| !check.info().is_vague)
-        };
+        let is_distinct =
+            |stage: &&ProblemStage| stage.cause.is_some() || Some(*stage) == leading || !stage.check_id.info().is_vague;
         let explained = leading.into_iter().chain(self.stages.iter().filter(is_distinct)).find(shares_cause);
         let mut other_stages: Vec<_> =
             self.stages.iter().filter(is_distinct).filter(|stage| !shares_cause(stage)).collect();

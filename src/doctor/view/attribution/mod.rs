@@ -8,13 +8,12 @@ mod words;
 
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::room::FreeRoom;
-use crate::doctor::checks::CheckId;
+
 use crate::doctor::cluster::errors::ExternalSystem;
 use crate::doctor::problems::facts::{ProblemFacts, WordedSetting};
 use crate::doctor::problems::problem::{Problem, ProblemStage};
 use crate::doctor::problems::reasoning::Exposure;
 pub use words::AttributionWords;
-pub(crate) use words::check_words;
 
 /// What is known of why a symptom, a problem or an incident came about.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -115,8 +114,8 @@ impl<'p> CauseAttribution<'p> {
     /// of a dead node is an example. The explanation of a wrong count already says that its cause is unknown.
     pub(crate) fn restates(&self, problem: &Problem) -> bool {
         let Some(cause) = self.act() else { return self.is_unknown() && !problem.count_explanation.is_empty() };
-        let (Some(act), Some(check)) = (&cause.act, CheckId::named(&problem.check)) else { return false };
-        let is_the_symptom = (check.info().is_restated_by)(&act.change);
+        let (Some(act), Some(check)) = (&cause.act, problem.record.check.info()) else { return false };
+        let is_the_symptom = (check.is_restated_by)(&act.change);
         is_the_symptom && cause.by.is_none() && cause.operation.is_none() && cause.index == problem.since.index
     }
 

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use super::{CauseAttribution, CauseFinding, StageOrder};
 use crate::cluster::health::Mark;
 use crate::cluster::words::{capitalized, counted, times};
-use crate::doctor::checks::CheckId;
+
 use crate::doctor::cluster::errors::ExternalSystem;
 use crate::doctor::problems::facts::ProblemFacts;
 
@@ -48,7 +48,7 @@ impl CauseAttribution<'_> {
             StageOrder::Later => "later ",
             StageOrder::Unspecified => "",
         };
-        Some(format!("{preposition} the {order}{}", check_words(&self.stage?.check)))
+        Some(format!("{preposition} the {order}{}", self.stage?.check_id.noun()))
     }
 }
 
@@ -111,12 +111,6 @@ fn errors_in_order(facts: &ProblemFacts, today: Option<Timestamp>) -> String {
         format!("{} (from {start}{bound})", facts.words_beside_reason(&error.failure, today))
     });
     errors.collect::<Vec<_>>().join(", and then ")
-}
-
-/// Returns a noun for the symptom of a check, such as `failed placement` for `unplaceable`.
-pub(crate) fn check_words(check: &str) -> String {
-    let noun = CheckId::named(check).and_then(|check| check.info().noun);
-    noun.map_or_else(|| check.replace('_', " "), str::to_owned)
 }
 
 impl ExternalSystem {

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use crate::cluster::health::runs::RunOutcome;
-use crate::doctor::checks::CheckId;
+use crate::doctor::checks::CheckFamily;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::status::{HealthStatus, IdleReason, VersionTrial, WorkingChecks};
 use crate::doctor::view::report::DoctorReport;
@@ -30,11 +30,11 @@ pub enum JobCondition {
 impl HealthStatus {
     /// Returns the job's condition, or `None` if a problem could hide in missing evidence. `report` has its problems.
     pub(super) fn condition(&self, report: &DoctorReport) -> Option<JobCondition> {
-        let open = report.problems.iter().filter(|problem| problem.open && problem.is_of_job());
+        let open = report.problems.iter().filter(|problem| problem.open && problem.record.is_of_job());
         // A pipeline that polls the condition must go on waiting while a new version has time.
-        let relevant = open.filter(|problem| !problem.is_early_check_failure()).filter(|problem| {
-            problem.is_open_error() || !CheckId::named(&problem.check).is_some_and(CheckId::is_replacement)
-        });
+        let relevant = open
+            .filter(|problem| !problem.record.is_early_check_failure())
+            .filter(|problem| problem.is_open_error() || !problem.record.check.is_of(CheckFamily::Replacement));
         let (older, current): (Vec<_>, Vec<_>) = relevant.partition(|problem| self.may_repair(problem));
         let has_error = current.iter().any(|problem| problem.is_open_error());
         Some(match self {
@@ -78,10 +78,10 @@ impl HealthStatus {
                 causes.all(|cause| cause.version != Some(version))
                     && (problem.since.index < submitted || problem.since.or_earlier)
             }
-            HealthStatus::Parent(parent) => match (parent.trial, CheckId::named(&problem.check)) {
-                (Some(_), Some(CheckId::RunsFailing)) => true,
+            HealthStatus::Parent(parent) => match (parent.trial, problem.record.check.info()) {
+                (Some(_), Some(check)) if check.family == CheckFamily::FailedRuns => true,
                 // Only runs have allocations, and all of them are older than the version.
-                (Some(VersionTrial::NotLaunched), Some(check)) => check.info().role.is_about_allocations(),
+                (Some(VersionTrial::NotLaunched), Some(check)) => check.role.is_about_allocations(),
                 _ => false,
             },
             _ => false,

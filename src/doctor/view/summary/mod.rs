@@ -109,7 +109,7 @@ impl StatusSummary {
         let first = report
             .problems
             .iter()
-            .find(|problem| problem.open && problem.is_of_job() && problem.check != Problem::WRONG_COUNT);
+            .find(|problem| problem.open && problem.record.is_of_job() && !problem.is_wrong_count());
         if !first.is_some_and(Problem::is_explained) {
             let news = self.facts.iter().filter(|fact| !first.is_some_and(|problem| fact.adds_nothing_to(problem)));
             report.answer.facts = news.map(|fact| fact.text.clone()).collect();
@@ -149,7 +149,7 @@ impl StatusSummary {
             _ => return None,
         };
         let problems = report.problems.iter().filter(|problem| match self.subject {
-            Subject::Job(_) => problem.is_of_job(),
+            Subject::Job(_) => problem.record.is_of_job(),
             _ => problem.object_kind == ProblemObject::Node,
         });
         Some(problems.filter_map(|problem| problem.until).fold(since, Mark::max_by_entry))

@@ -5,8 +5,8 @@
 
 use raftscope::cluster::words::{counted, first_of};
 use raftscope::doctor::{
-    CauseAttribution, DoctorReport, EndingView, IncidentView, ProblemSeverity, ProblemView, RepeatSummary, ViewClock,
-    ViewPeriod,
+    CauseAttribution, DoctorReport, EndingView, IncidentView, Period, ProblemSeverity, ProblemView, RepeatSummary,
+    ViewClock,
 };
 use raftscope::render::card::{Card, Sign, Value};
 
@@ -107,10 +107,10 @@ impl IncidentCard<'_> {
     }
 
     /// Returns the words that follow [`period_label`], or `None` if the start is unknown.
-    fn period(&self, period: ViewPeriod) -> Option<String> {
+    fn period(&self, period: Period) -> Option<String> {
         let Some(until) = period.until else { return self.clock.start(period) };
         let moment = |mark| self.clock.moment_or_unknown(mark);
-        let length = period.length().map(|length| format!("{length}, ")).unwrap_or_default();
+        let length = period.length_words().map(|length| format!("{length}, ")).unwrap_or_default();
         let end = match period.ended_between() {
             Some([earliest, latest]) => {
                 format!("; it ended between {}, and {}{}", moment(earliest), moment(latest), period.doubt())
@@ -181,6 +181,6 @@ impl IncidentCard<'_> {
     }
 }
 
-fn period_label(period: ViewPeriod) -> &'static str {
+fn period_label(period: Period) -> &'static str {
     if period.until.is_some() { "Lasted" } else { "Since" }
 }
