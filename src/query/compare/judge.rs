@@ -82,27 +82,6 @@ impl Configuration {
         let voters = servers.iter().filter(|server| server.suffrage == "Voter").count();
         Configuration { index, voters, majority: voters / 2 + 1, servers }
     }
-
-    /// Returns the configuration if `logs` logs can be counted as its servers to find a majority. Otherwise returns the
-    /// reason why they cannot.
-    pub(super) fn voting(configuration: Option<Self>, logs: usize) -> Result<Self, String> {
-        let configuration = configuration
-            .filter(|configuration| configuration.voters > 0)
-            .ok_or("the evidence does not show which servers are voters")?;
-        match configuration.servers.len() {
-            all if logs > all => Err(format!(
-                "you gave {logs} logs for {}, so some are copies or come from another time",
-                counted(all, "server")
-            )),
-            _ => Ok(configuration),
-        }
-    }
-
-    /// Returns the number of logs that must hold an entry for a majority to have it. A path does not identify its
-    /// server, so some of the logs may come from non-voters.
-    pub(super) fn quorum(&self) -> usize {
-        self.majority + self.servers.len() - self.voters
-    }
 }
 
 /// Returns the cluster of each server, as the lowest server number in that cluster. Two servers are in one cluster if
@@ -177,7 +156,7 @@ fn committed(tally: &ComparisonTally<'_>) -> (CommitSummary, Option<HeldEntry>) 
 
 /// The last entry that a majority proves to be committed, or why it proves none.
 fn proof(tally: &ComparisonTally<'_>) -> Result<HeldEntry, String> {
-    let Configuration { voters, majority, servers, .. } = tally.voters.as_ref().map_err(String::clone)?;
+    let Configuration { voters, majority, .. } = tally.voters.as_ref().map_err(String::clone)?;
     let Some(HeldEntry { index, term, .. }) = &tally.on_majority else {
         let voters = counted(voters, "voter");
         return Err(format!("the logs show no entry on a majority, which is {majority} of {voters}"));
@@ -185,13 +164,13 @@ fn proof(tally: &ComparisonTally<'_>) -> Result<HeldEntry, String> {
     // Any later leader needed a vote from one of this majority, and that server remembers the later term.
     let seen = |n: &usize| tally.servers.get(*n).and_then(|server| server.given.evidence.window.stable.current_term);
     let nobody_later = |entry: &HeldEntry| entry.members.iter().all(|n| seen(n).is_some_and(|term| term <= entry.term));
-    let all_here = tally.servers.iter().filter(|server| server.votes).count() == servers.len();
-    let rival = if all_here {
+    let has_all_logs = |index| tally.electorate.has_all_logs(&tally.servers, index);
+    let rival = if has_all_logs(*index) {
         "a server without it has a later term and may win an election"
     } else {
         "a server whose log you did not give may have been elected later"
     };
-    let proof = tally.safe.clone().filter(|entry| all_here || nobody_later(entry));
+    let proof = tally.safe.clone().filter(|entry| has_all_logs(entry.index) || nobody_later(entry));
     proof.ok_or_else(|| format!("a majority holds entry {index} of term {term}, but {rival}"))
 }
 

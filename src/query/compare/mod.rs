@@ -2,9 +2,9 @@
 //! (docs/nomad/storage.md 7, 4).
 //!
 //! `server.rs` reads the log of each server, and `tally.rs` compares the logs index by index. `separation.rs` finds
-//! the differences that come from a time as separate clusters. `judge.rs` derives the verdict from the tally, and
-//! `report.rs` defines the result. As a separate step, `states.rs` compares the states that the servers would load at
-//! their next start.
+//! the differences that come from a time as separate clusters, and `voters.rs` counts majorities. `judge.rs` derives the
+//! verdict from the tally, and `report.rs` defines the result. As a separate step, `states.rs` compares the states that
+//! the servers would load at their next start.
 
 mod judge;
 mod report;
@@ -12,6 +12,7 @@ mod separation;
 mod server;
 mod states;
 mod tally;
+mod voters;
 
 use crate::evidence::EvidenceError;
 

@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use sha2::{Digest, Sha256};
 
 use super::Configuration;
+use super::voters::ConfigurationHistory;
 use crate::cluster::acts::servers;
 use crate::entry::body::cluster::ClusterMetadata;
 use crate::entry::message::Message;
@@ -173,6 +174,7 @@ pub struct ComparedServer<'g> {
     pub holes: Vec<(Index, Index)>,
     /// The raft configuration in force (docs/nomad/storage.md 7, 6).
     pub configuration: Option<Configuration>,
+    pub configurations: ConfigurationHistory,
     /// The servers that entry 1 names. It is empty if the log lacks that entry.
     pub bootstrap: Vec<Server>,
     /// The first ID that the server had, if its log reaches back that far, or else the ID in its newest snapshot.
@@ -198,6 +200,7 @@ impl<'g> ComparedServer<'g> {
         let mut damage = Vec::new();
         // The newest configuration after the last hole.
         let mut logged = None;
+        let mut configurations = ConfigurationHistory::default();
         let mut bootstrap = Vec::new();
         let mut cluster_id = None;
         if let Some((first, end)) = log.bounds() {
@@ -208,6 +211,7 @@ impl<'g> ComparedServer<'g> {
                             && record.index > last.next()
                         {
                             holes.push((last.next(), record.index.prev()));
+                            configurations.add_hole(last.next());
                             logged = None;
                         }
                         last = Some(record.index);
@@ -215,6 +219,7 @@ impl<'g> ComparedServer<'g> {
                             if record.index == Index(1) {
                                 bootstrap.clone_from(&servers);
                             }
+                            configurations.add_entry(record.index, &servers);
                             logged = Some((record.index, servers));
                         }
                         entries += 1;
@@ -236,6 +241,9 @@ impl<'g> ComparedServer<'g> {
         if cluster_id.is_none() {
             cluster_id = given.cluster_id_in_snapshot()?;
         }
+        for info in given.snapshots() {
+            configurations.add_snapshot(info, log.bounds().map(|(first, _)| first));
+        }
         let stored = snapshot.filter(|info| !info.servers.is_empty());
         let stored = stored.map(|info| (info.configuration_index, info.servers.clone()));
         let server = ComparedServer {
@@ -248,6 +256,7 @@ impl<'g> ComparedServer<'g> {
             shared: 0,
             holes,
             configuration: logged.into_iter().chain(stored).max_by_key(|(index, _)| *index).map(Configuration::new),
+            configurations,
             bootstrap,
             cluster_id,
             damage,

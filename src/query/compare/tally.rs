@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::separation::{Separation, Side};
 use super::server::{ComparedServer, Content, Fingerprint};
+use super::voters::Electorate;
 use super::{Configuration, Difference, DifferenceKind, Holders, Shared};
 use crate::evidence::LogType;
 use crate::types::{Index, Term};
@@ -44,8 +45,9 @@ pub struct ComparisonTally<'g> {
     pub servers: Vec<ComparedServer<'g>>,
     /// The configuration of the most up-to-date server.
     pub configuration: Option<Configuration>,
-    /// The configuration that is used to count majorities, or the reason why none can be counted.
+    /// The newest configuration, or the reason why no majority can be counted.
     pub voters: Result<Configuration, String>,
+    pub electorate: Electorate,
     pub pairs: Vec<Pair>,
     pub shared: Option<Shared>,
     pub differences: Vec<Difference>,
@@ -66,9 +68,11 @@ impl<'g> ComparisonTally<'g> {
         };
         let leader = servers.iter().max_by_key(|server| server.position);
         let configuration = leader.and_then(|server| server.configuration.clone());
+        let electorate = Electorate::of(&servers);
         ComparisonTally {
             pairs: pairs.map(pair).collect(),
-            voters: Configuration::voting(configuration.clone(), servers.iter().filter(|server| server.votes).count()),
+            voters: electorate.check(&servers, configuration.clone()),
+            electorate,
             configuration,
             servers,
             shared: None,
@@ -109,7 +113,7 @@ impl<'g> ComparisonTally<'g> {
             let (holders, others): (Vec<_>, Vec<_>) =
                 self.servers.iter().enumerate().partition(|(n, _)| group.members.contains(n));
             let members: Vec<usize> = holders.iter().filter(|(_, server)| server.votes).map(|(n, _)| *n).collect();
-            if self.voters.as_ref().is_ok_and(|voters| members.len() >= voters.quorum()) {
+            if self.voters.is_ok() && self.electorate.is_majority(&self.servers, &members, index) {
                 let entry = HeldEntry { index, term: group.term, members };
                 let is_rival = |server: &ComparedServer<'_>| {
                     server.applied < index && server.position.is_some_and(|(last, _)| last > group.term)

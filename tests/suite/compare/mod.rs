@@ -2,3 +2,4 @@
 
 pub mod separations;
 mod servers;
+mod voters;
