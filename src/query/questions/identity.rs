@@ -3,8 +3,9 @@
 use std::fmt;
 use std::ops::ControlFlow;
 
+use crate::cluster::acts::servers;
 use crate::cluster::words::first_few;
-use crate::evidence::configuration;
+use crate::evidence::configuration::{self, Server};
 use crate::evidence::snapshot::Snapshot;
 use crate::evidence::window::{KnownServers, StoreKind};
 use crate::evidence::{Evidence, EvidenceError, LogType, Scanned};
@@ -104,6 +105,15 @@ fn gap_ends(evidence: &Evidence, first: Index, last: Index) -> Result<Vec<Index>
 pub struct UnlistedServer {
     node_id: Id,
     configuration: KnownServers,
+    /// This is `None` unless an earlier configuration has the ID.
+    departure: Option<Departure>,
+}
+
+/// How a server has left the raft configuration.
+enum Departure {
+    RemovedBy(Index),
+    /// The server was still listed at this entry, and the log does not show its removal.
+    After(Index),
 }
 
 impl UnlistedServer {
@@ -116,7 +126,29 @@ impl UnlistedServer {
                 return Ok(None);
             }
         }
-        Ok(Some(UnlistedServer { node_id, configuration }))
+        let departure = Departure::find(evidence, &node_id)?;
+        Ok(Some(UnlistedServer { node_id, configuration, departure }))
+    }
+}
+
+impl Departure {
+    /// Finds the last departure of a server that the newest configuration lacks.
+    fn find(evidence: &Evidence, node_id: &Id) -> Result<Option<Self>, EvidenceError> {
+        let lists_server =
+            |servers: &[Server]| servers.iter().any(|server| as_uuid(&server.id).as_ref() == Some(node_id));
+        let snapshot = server_snapshots(evidence).map(Snapshot::info).rfind(|info| lists_server(&info.servers));
+        let mut departure = snapshot.map(|info| Departure::After(info.index));
+        let first = snapshot.map_or(Index(0), |info| info.index.next());
+        evidence.log.entries(first..=Index(u64::MAX), &mut |record| {
+            let was_listed = matches!(departure, Some(Departure::After(entry)) if entry.next() == record.index);
+            match servers::set_by(&record) {
+                Some(servers) if lists_server(&servers) => departure = Some(Departure::After(record.index)),
+                Some(_) if was_listed => departure = Some(Departure::RemovedBy(record.index)),
+                None if was_listed => departure = Some(Departure::After(record.index)),
+                _ => {}
+            }
+        })?;
+        Ok(departure)
     }
 }
 
@@ -124,12 +156,24 @@ impl fmt::Display for UnlistedServer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let KnownServers { index, servers, .. } = &self.configuration;
         let servers: Vec<_> = servers.iter().map(|server| format!("{} at {}", server.id, server.address)).collect();
+        let servers = first_few(&servers);
+        let node_id = &self.node_id;
+        let departure = match self.departure {
+            Some(Departure::RemovedBy(entry)) => format!("entry {entry} removed it from the raft configuration"),
+            Some(Departure::After(entry)) => format!("it left the raft configuration after entry {entry}"),
+            None => {
+                return write!(
+                    f,
+                    "this server is not a voter: its node-id is {node_id}, but the newest raft configuration (entry \
+                     {index}) lists only {servers}; unless the server has left or is just joining, check whether its \
+                     file node-id was replaced"
+                );
+            }
+        };
         write!(
             f,
-            "this server is not a voter: its node-id is {}, but the newest raft configuration (entry {index}) lists \
-             only {}; unless the server has left or is just joining, check whether its file node-id was replaced",
-            self.node_id,
-            first_few(&servers)
+            "this server is not a voter: {departure}, and only a leader can add it again; its node-id is {node_id}, \
+             and the newest configuration lists only {servers}"
         )
     }
 }

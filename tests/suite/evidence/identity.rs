@@ -66,6 +66,11 @@ fn a_server_with_a_new_node_id_gets_a_warning() {
 }
 
 #[test]
+fn a_server_that_an_entry_removed_is_reported_with_that_entry() {
+    snapshot!(messages_of(answer_in_fixtures(1, "doctor reports/servers-left-in-turn/raft.tar.xz")));
+}
+
+#[test]
 #[ignore = "runs in CI"]
 fn a_node_id_is_compared_only_with_a_newest_configuration_of_uuids() {
     const OWN: &str = "0eb2faaa-0000-0000-0000-000000000001";
