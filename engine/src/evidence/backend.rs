@@ -143,6 +143,19 @@ pub fn note_if_retired(store: &Store, raft: &Dir, remarks: &mut Remarks) {
     }
 }
 
+/// Returns true if `store` is the one that a server with the directory `raft` would use.
+pub(super) fn is_live(store: &Store, raft: &Dir) -> bool {
+    let live_path = match (raft.dir(WAL), raft.file(RAFT_DB)) {
+        (Some(wal), None) => wal.shown(),
+        (None, Some(db)) => db.shown(),
+        _ => match stores_of(raft, None, &mut Remarks::default()) {
+            Some(Ok(stores)) => stores.live.path().to_owned(),
+            _ => return false,
+        },
+    };
+    is_same_path(&live_path, store.path())
+}
+
 fn is_same_path(a: &str, b: &str) -> bool {
     let plain = |path| std::path::Path::new(path).components().filter(|part| *part != std::path::Component::CurDir);
     plain(a).eq(plain(b))

@@ -20,6 +20,7 @@ use super::parcel::{self, Packing};
 use super::place::Dir;
 use super::product::Product;
 use super::search::PERMISSION_DENIED;
+use super::server_files::FileListing;
 use super::snapshot::{self, Snapshot, stream};
 use super::store::{Store, is_bolt, open_raft_db, open_wal};
 use super::window::{self, Window};
@@ -41,6 +42,8 @@ pub struct Located {
     pub snapshots: Vec<Snapshot>,
     pub remarks: Remarks,
     pub(super) node_id: Option<String>,
+    /// The directory whose other files belong to `store`. It is `None` if some of them may have been lost.
+    pub(super) raft: Option<Dir>,
     /// These warnings say why the user may have meant other evidence in the same folder.
     pub(super) warnings: Vec<String>,
 }
@@ -61,12 +64,20 @@ impl LogLayer for LogSurroundings {
 impl Located {
     pub fn new(stores: impl Into<RaftStores>, snapshots: Vec<Snapshot>, remarks: Remarks) -> Self {
         let RaftStores { live, retired } = stores.into();
-        Located { store: live, retired, snapshots, remarks, node_id: None, warnings: Vec::new() }
+        Located { store: live, retired, snapshots, remarks, node_id: None, raft: None, warnings: Vec::new() }
     }
 
-    /// Adds the ID of the server to which the directory `raft` belongs.
-    pub(super) fn with_node_id(self, raft: &Dir) -> Self {
-        Located { node_id: node_id::beside(raft), ..self }
+    /// Says that the store is in a server's directory `raft`.
+    pub(super) fn in_raft_dir(self, raft: &Dir) -> Self {
+        // The absence of a file proves nothing in an archive that is damaged.
+        let is_whole = matches!(raft, Dir::Disk(_)) || self.remarks.doubts.is_empty();
+        Located { node_id: node_id::beside(raft), raft: is_whole.then(|| raft.clone()), ..self }
+    }
+
+    /// Lists the server's other files as they are now.
+    pub(super) fn list_files(&self) -> Option<FileListing> {
+        let (_, log_end) = self.store.log().and_then(|log| log.bounds()).unwrap_or_default();
+        FileListing::read(self.raft.as_ref()?, log_end)
     }
 
     /// Returns the runs of entries with which the retired store fills gaps of the log.
@@ -279,11 +290,13 @@ fn described_snapshot(state: &File, beside: Option<&Dir>) -> Option<Snapshot> {
     snapshot::in_dir(dir).filter(|snapshot| snapshot.info().size == state.len())
 }
 
-/// Completes a store whose own path the user gave, with the snapshots and the node ID from its directory `raft`.
+/// Completes a store whose own path the user gave, with the snapshots and the other files of its directory `raft`.
 fn named_store(store: Store, raft: Option<Dir>, mut remarks: Remarks) -> Located {
     let Some(raft) = raft else { return Located::new(store, Vec::new(), remarks) };
     backend::note_if_retired(&store, &raft, &mut remarks);
-    Located::new(store, snapshot::beside(&raft), remarks).with_node_id(&raft)
+    let is_live = backend::is_live(&store, &raft);
+    let located = Located::new(store, snapshot::beside(&raft), remarks).in_raft_dir(&raft);
+    if is_live { located } else { Located { raft: None, ..located } }
 }
 
 /// Finds the evidence below a directory, which may be inside an archive.
@@ -295,7 +308,7 @@ pub fn in_dir(dir: &Dir, layer: usize, numbers: TypeNumber, mut remarks: Remarks
                 error: with_snapshots(error, &raft, &snapshots),
                 file: raft.file(RAFT_DB).and_then(|file| file.open().ok()),
             })?;
-            let mut located = Located::new(stores, snapshots, remarks).with_node_id(&raft);
+            let mut located = Located::new(stores, snapshots, remarks).in_raft_dir(&raft);
             log_or_state::warn_of_backup(&mut located, dir);
             return Ok(located);
         }

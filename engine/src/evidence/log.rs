@@ -9,6 +9,7 @@ use serde::Serialize;
 use super::excerpt::Excerpt;
 use super::json::JsonFacts;
 use super::layer::LogLayer;
+use super::server_files::FileListing;
 use crate::types::{Index, IndexSpan, Position, Term};
 
 /// Raft's types of entries. Each comment begins with the type's number in the log (storage.md 3.1).
@@ -171,6 +172,8 @@ pub struct LogFacts<'l> {
     pub noops: Option<&'l [Index]>,
     /// The text of the file `node-id` in the log's data directory. A log that is followed has none.
     pub node_id: Option<&'l str>,
+    /// The other files of the server whose log this is. `Replay::server_files` says whether they apply to a state.
+    pub server_files: Option<&'l FileListing>,
     /// The reasons why the user may have meant other evidence in the same folder.
     pub search_warnings: &'l [String],
 }

@@ -9,7 +9,9 @@ use std::sync::Arc;
 
 use super::json::TypeNumber;
 use super::locate::Located;
+use super::place::Dir;
 use super::relocate::Relocator;
+use super::server_files::FileListing;
 use super::snapshot::{Snapshot, SnapshotInfo};
 use super::spool::{EntryMark, Spool, SpoolView};
 use super::store::Store;
@@ -53,6 +55,10 @@ pub(crate) struct Mirror {
     pub departure: Option<Departure>,
     /// A sentence for each thing that was wrong with the log at the last refresh.
     pub doubts: Vec<String>,
+    /// The server's directory `raft`, as of the last refresh.
+    raft: Option<Dir>,
+    /// The server's other files, as of the last refresh.
+    pub listing: Option<FileListing>,
 }
 
 impl Mirror {
@@ -67,6 +73,8 @@ impl Mirror {
             new_store: None,
             departure: None,
             doubts: Vec::new(),
+            raft: None,
+            listing: None,
         }
     }
 
@@ -113,6 +121,8 @@ impl Mirror {
     /// Copies what is new at the server. After an error, the next refresh continues where this one ended.
     pub fn refresh(&mut self) -> Result<(), EvidenceError> {
         if self.files.is_unchanged() {
+            // The other files can change while the log does not.
+            self.listing = self.raft.as_ref().and_then(|raft| FileListing::read(raft, self.last()));
             return Ok(());
         }
         let modified = self.files.settled_time();
@@ -130,6 +140,8 @@ impl Mirror {
         }
         self.merge_snapshots(std::mem::take(&mut located.snapshots));
         self.doubts.extend_from_slice(located.store.doubts());
+        self.listing = located.list_files();
+        self.raft = located.raft.take();
         self.files.remember(located, self.window.store);
         self.files.last_read = modified;
         self.refreshed_bytes = self.spool.bytes();

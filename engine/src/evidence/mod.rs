@@ -8,7 +8,7 @@
 //! them. `snapshot` reads snapshots, and `listed` makes one from a printed state or a debug bundle, whose `coverage`
 //! says what it lacks. `backups` finds the snapshots that the user adds, `salvage` recovers entries that are no longer
 //! in the log, `excerpt` hides deliberate gaps, and `mirror` follows a running server. A `layer` wraps a log and keeps
-//! its facts.
+//! its facts. `server_files` lists what else the server has, such as `peers.json` and its keystore.
 //!
 //! This module knows bolt's pages and raft's encoding of an entry, and only enough of Nomad to recognise its files. It
 //! checks every length before use, opens files read-only, takes no lock and writes nothing but temporary files.
@@ -33,6 +33,7 @@
 //! | an object of a JSON log | 32 MiB | skipped and reported |
 //! | a row of a printed state or a debug bundle | 32 MiB; 4 MiB for a bundle's job, allocation or node | the print is refused; the list is not used |
 //! | the description of a snapshot | 4 MiB | the snapshot is not used |
+//! | `peers.json` | 256 KiB | its content is unknown |
 
 mod backend;
 pub(crate) mod backups;
@@ -74,6 +75,8 @@ pub mod salvage;
 mod search;
 mod sector;
 mod sequence;
+#[doc(hidden)]
+pub mod server_files;
 pub mod snapshot;
 mod spool;
 mod store;
@@ -119,11 +122,36 @@ impl Evidence {
     pub fn coverage(&self) -> Option<&coverage::StateCoverage> {
         self.snapshots.iter().find_map(|snapshot| snapshot.coverage()).map(|coverage| &**coverage)
     }
+
+    /// Verifies the snapshots, and returns why each unusable one cannot be used. Several unfinished ones are left out.
+    #[doc(hidden)]
+    pub fn snapshot_problems(&self) -> impl Iterator<Item = &str> {
+        let has_several_unfinished = self.has_several_unfinished_snapshots();
+        self.snapshots.iter().filter_map(move |snapshot| match snapshot.verify() {
+            snapshot::Integrity::Bad(_) if has_several_unfinished && snapshot.info().unfinished_folder().is_some() => {
+                None
+            }
+            snapshot::Integrity::Bad(why) => Some(why.as_str()),
+            snapshot::Integrity::Good | snapshot::Integrity::NoChecksum => None,
+        })
+    }
+
+    /// Returns true if the server has left several snapshots unfinished. They are then reported together.
+    #[doc(hidden)]
+    pub fn has_several_unfinished_snapshots(&self) -> bool {
+        self.unfinished_snapshots().nth(1).is_some()
+    }
+
+    #[doc(hidden)]
+    pub fn unfinished_snapshots(&self) -> impl Iterator<Item = &snapshot::SnapshotInfo> {
+        self.snapshots.iter().map(snapshot::Snapshot::info).filter(|info| info.unfinished_folder().is_some())
+    }
 }
 
 impl From<Located> for Evidence {
     fn from(mut located: Located) -> Self {
         located.check_log_reaches_snapshots();
+        let listing = located.list_files();
         let fills = located.fills();
         let (window, doubts) = located.window(&fills);
         let log = located.store.into_log(!located.snapshots.is_empty());
@@ -137,6 +165,9 @@ impl From<Located> for Evidence {
             evidence.wrap_log(LogDoubts(doubts));
         }
         evidence.wrap_log(LogSurroundings { node_id: located.node_id, warnings: located.warnings });
+        if let Some(listing) = listing {
+            evidence.wrap_log(listing);
+        }
         evidence.with_lost_entries()
     }
 }

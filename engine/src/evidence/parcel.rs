@@ -15,6 +15,7 @@ use super::EvidenceError;
 use super::file::File;
 use super::log::Remarks;
 use super::place::Parcel;
+use super::server_files::counts_when_empty;
 
 mod zipped;
 
@@ -24,6 +25,9 @@ pub(super) use zipped::open_zip;
 const MAX_IN_MEMORY: usize = 8 << 20;
 
 const MAX_FILES: usize = 200_000;
+
+/// The most directories of a tar that are kept although they may be empty.
+const MAX_DIRS: usize = 20_000;
 
 /// The number of bytes that are unpacked at once. A block of zeros becomes a hole in the temporary file, which saves
 /// space because servers allocate their logs far ahead.
@@ -287,6 +291,7 @@ impl Spill {
 /// Lists the files of a tar. If two files have the same path, the later one is used, as tar itself does.
 pub fn open_tar(file: &File, remarks: &mut Remarks) -> io::Result<Parcel> {
     let mut files = BTreeMap::new();
+    let mut dirs = Vec::new();
     let mut archive = tar::Archive::new(file.reader());
     let mut damage = None;
     let mut sparse_bytes = 0_u64;
@@ -299,6 +304,9 @@ pub fn open_tar(file: &File, remarks: &mut Remarks) -> io::Result<Parcel> {
             }
         };
         let kind = entry.header().entry_type();
+        if kind.is_dir() && dirs.len() < MAX_DIRS {
+            dirs.extend(entry.path().ok().and_then(|path| relative_path(&path)).filter(|path| counts_when_empty(path)));
+        }
         if !(kind.is_file() || kind.is_contiguous() || kind.is_gnu_sparse()) {
             continue;
         }
@@ -346,7 +354,7 @@ pub fn open_tar(file: &File, remarks: &mut Remarks) -> io::Result<Parcel> {
             files.len()
         ));
     }
-    Ok(Parcel { name: file.path().into(), files })
+    Ok(Parcel { name: file.path().into(), files }.with_dirs(dirs))
 }
 
 /// A file that was stored without its holes, as bsdtar does, and GNU tar with `--format=posix`. The stored content

@@ -16,7 +16,8 @@ const MAX_LISTED: usize = super::search::MAX_ENTRIES + 1;
 #[derive(Debug)]
 pub struct Parcel {
     pub name: String,
-    /// The archive's files by their paths in it, which contain neither `.` nor `..`.
+    /// The archive's files by their paths in it, which contain neither `.` nor `..`. A path that ends with a slash
+    /// stands for an empty directory.
     pub files: BTreeMap<String, File>,
 }
 
@@ -123,10 +124,7 @@ impl Dir {
             }
             Dir::Parcel(parcel, path) => {
                 let inner = join(path, name);
-                let prefix = format!("{inner}/");
-                // An archive lists only files, so a directory exists if a file's path begins with it.
-                let (first_path, _) = parcel.files.range(prefix.clone()..).next()?;
-                first_path.starts_with(&prefix).then(|| Dir::Parcel(Arc::clone(parcel), inner))
+                parcel.has_dir(&inner).then(|| Dir::Parcel(Arc::clone(parcel), inner))
             }
         }
     }
@@ -159,6 +157,37 @@ impl Dir {
         entries.sort_by(|(name, _), (other_name, _)| name.cmp(other_name));
         entries
     }
+
+    /// Returns the names of all entries without opening any, or `None` if they cannot all be listed.
+    pub(super) fn names(&self) -> Option<Vec<String>> {
+        let names: Vec<String> = match self {
+            Dir::Disk(path) => {
+                let entries = fs::read_dir(path).ok()?.take(MAX_LISTED);
+                let name = |entry: fs::DirEntry| entry.file_name().to_string_lossy().into_owned();
+                entries.map(|entry| entry.ok().map(name)).collect::<Option<_>>()?
+            }
+            Dir::Parcel(parcel, path) => list_parcel(parcel, path).into_iter().map(|(name, _)| name).collect(),
+        };
+        (names.len() < MAX_LISTED).then_some(names)
+    }
+}
+
+impl Parcel {
+    /// Adds those of these directories that have no files.
+    pub(super) fn with_dirs(mut self, dirs: Vec<String>) -> Self {
+        for dir in dirs {
+            if !self.has_dir(&dir) {
+                self.files.insert(format!("{dir}/"), File::from_memory("", Vec::new()));
+            }
+        }
+        self
+    }
+
+    /// A directory exists if a path begins with it.
+    fn has_dir(&self, dir: &str) -> bool {
+        let prefix = format!("{dir}/");
+        self.files.range(prefix.clone()..).next().is_some_and(|(path, _)| path.starts_with(&prefix))
+    }
 }
 
 fn join(path: &str, name: &str) -> String {
@@ -186,6 +215,7 @@ fn list_parcel(parcel: &Arc<Parcel>, path: &str) -> Vec<(String, DirEntry)> {
     for (path, file) in inside {
         let rest = path.get(prefix.len()..).unwrap_or_default();
         let entry = match rest.split_once('/') {
+            None if rest.is_empty() => continue,
             None => (rest.to_string(), DirEntry::File(PlacedFile::Parcel(file.clone()))),
             // The paths are sorted, so all files of one subdirectory follow each other.
             Some((name, _)) if entries.last().is_some_and(|(last, _)| last == name) => continue,

@@ -75,7 +75,7 @@ impl Relocator {
         }
         for raft in candidates {
             if let Some(stores) = stores_of(&raft, Some(earlier), &mut remarks) {
-                return Ok(Located::new(stores?, snapshot::beside(&raft), remarks));
+                return Ok(Located::new(stores?, snapshot::beside(&raft), remarks).in_raft_dir(&raft));
             }
         }
         let snapshots = parent.map(|raft| snapshot::beside(&raft)).unwrap_or_default();

@@ -64,7 +64,7 @@ impl FoundLog {
     /// Turns the log into evidence, whose own remarks follow `remarks`.
     pub fn open(self, mut remarks: Remarks) -> Opened {
         remarks.extend(self.remarks);
-        Opened { path: self.path, located: Located::new(self.stores, self.snapshots, remarks).with_node_id(&self.raft) }
+        Opened { path: self.path, located: Located::new(self.stores, self.snapshots, remarks).in_raft_dir(&self.raft) }
     }
 }
 

@@ -29,6 +29,7 @@ use std::sync::{Arc, OnceLock};
 
 use crate::entry::message_type::{MessageTypes, number_of};
 use crate::error::Error;
+use crate::evidence::server_files::ServerFiles;
 use crate::evidence::{self, Damage, DamageKind, Evidence, EvidenceError, NoLog, Record};
 use crate::fsm::Fsm;
 use crate::fsm::state::{State, StateMismatch};
@@ -279,9 +280,27 @@ impl Replay {
         Ok(())
     }
 
+    /// Returns the files beside the log, if the replay has the state that they describe. That is the real state after
+    /// the server's last entry.
+    #[doc(hidden)]
+    pub fn server_files(&self) -> Option<&ServerFiles> {
+        let listing = self.evidence.log.facts().server_files?;
+        let is_at_last_entry = self.reached.index == listing.last_entry && self.range.1 == listing.last_entry;
+        (is_at_last_entry && self.altered.is_empty()).then_some(&listing.files)
+    }
+
+    fn pass_server_files(&self, subscribers: &mut [&mut dyn Subscriber]) {
+        if let Some(files) = self.server_files() {
+            for subscriber in subscribers {
+                subscriber.server_files(files, self.fsm.state());
+            }
+        }
+    }
+
     /// Replays up to the end of the range.
     pub fn run(&mut self, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), EvidenceError> {
         self.run_to(self.range.1, subscribers)?;
+        self.pass_server_files(subscribers);
         for damage in self.snapshots.damage().cloned().map(Damage::somewhere) {
             for subscriber in subscribers.iter_mut() {
                 subscriber.damage(&damage);

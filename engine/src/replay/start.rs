@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 use std::ops::ControlFlow;
 
-use crate::evidence::snapshot::{Integrity, Snapshot};
+use crate::evidence::snapshot::Snapshot;
 use crate::evidence::{Damage, Evidence, EvidenceError, Scanned};
 use crate::fsm::Fsm;
 use crate::fsm::rules::Rules;
@@ -38,12 +38,11 @@ pub(super) fn holdings_with(
         // The entries before an excerpt count as if they had changed nothing, like those in its gaps.
         holdings.bounds = holdings.bounds.map(|(_, last)| (Index(1), last));
     }
-    for snapshot in &evidence.snapshots {
-        match snapshot.verify() {
-            Integrity::Bad(why) => notes.warn(format!("a snapshot is left out: {why}")),
-            Integrity::Good | Integrity::NoChecksum => holdings.snapshots.push(snapshot.info().index),
-        }
+    for why in evidence.snapshot_problems() {
+        notes.warn(format!("a snapshot is left out: {why}"));
     }
+    let usable = evidence.snapshots.iter().filter(|snapshot| snapshot.is_usable());
+    holdings.snapshots.extend(usable.map(|snapshot| snapshot.info().index));
     holdings.snapshots.sort();
     holdings.snapshots.dedup();
     // Without snapshots there is only one place to start from, and the replay finds the first hole itself.

@@ -10,6 +10,7 @@ use crate::entry::message::Message;
 use crate::entry::message_type::is_enterprise;
 use crate::entry::split;
 use crate::evidence::msgpack::Result as Decoded;
+use crate::evidence::server_files::ServerFiles;
 use crate::evidence::snapshot::Snapshot;
 use crate::evidence::{Damage, DamageKind, Evidence, EvidenceError, Log, Record, Scanned};
 use crate::fsm::Fsm;
@@ -111,6 +112,11 @@ pub trait Subscriber {
 
     /// A followed log has changed. Older evidence lacks the new terms and snapshots, and holds deleted files open.
     fn refreshed(&mut self, _evidence: &Arc<Evidence>) {}
+
+    /// The replay has reached the server's last entry, and these are the files beside the log. For a followed log,
+    /// this is called again after new entries, and whenever the files have changed.
+    #[doc(hidden)]
+    fn server_files(&mut self, _files: &ServerFiles, _state: &State) {}
 
     /// A followed log has a new hole. These counts of the entries after it replace the replay's earlier reconstruction.
     #[doc(hidden)]

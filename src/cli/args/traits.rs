@@ -22,8 +22,8 @@ pub struct CommandTraits {
     pub states_assumptions: bool,
     /// The command warns if the evidence passes from one cluster to another.
     pub warns_of_cluster_change: bool,
-    /// The command warns if the server is not among the members of its cluster.
-    pub warns_of_unlisted_server: bool,
+    /// The answer says what is wrong with the server itself, and not only with its cluster.
+    pub diagnoses_server: bool,
 }
 
 const fn usual(name: &'static str) -> CommandTraits {
@@ -39,7 +39,7 @@ const fn usual(name: &'static str) -> CommandTraits {
         suggests_commands: true,
         states_assumptions: false,
         warns_of_cluster_change: false,
-        warns_of_unlisted_server: false,
+        diagnoses_server: false,
     }
 }
 
@@ -60,7 +60,7 @@ pub const DOCTOR: CommandTraits = CommandTraits {
     judges_health: true,
     shows_job_status: false,
     warns_of_cluster_change: true,
-    warns_of_unlisted_server: true,
+    diagnoses_server: true,
     ..usual("doctor")
 };
 

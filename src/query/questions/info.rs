@@ -327,10 +327,11 @@ impl SnapshotCheck {
             Integrity::NoChecksum => ("none", None),
             Integrity::Bad(why) => ("bad", Some(why.clone())),
         };
+        let unfinished = info.unfinished_folder();
         SnapshotCheck {
             path: info.path.clone(),
-            index: info.index,
-            term: info.term,
+            index: unfinished.map_or(info.index, |folder| folder.index),
+            term: unfinished.map_or(info.term, |folder| folder.term),
             size: info.size,
             checksum,
             problem,

@@ -1,5 +1,7 @@
 //! Checks that evidence suits a question, and warns if it may be that of another cluster or server than the user meant.
 
+use std::path::Path;
+
 use crate::error::Error;
 use crate::evidence::Evidence;
 use crate::evidence::coverage::PartialSource;
@@ -22,8 +24,9 @@ pub struct EvidenceChecks {
 pub struct IdentityChecks {
     /// The evidence passes from one cluster to another.
     pub cluster_change: bool,
-    /// The server is not among the members of its cluster. This needs `cluster_change` as well.
-    pub unlisted_server: bool,
+    /// The command diagnoses the server itself. It warns if the server is not among the members of its cluster, and
+    /// needs no warning of unfinished snapshots. This needs `cluster_change` as well.
+    pub diagnoses_server: bool,
 }
 
 impl EvidenceChecks {
@@ -55,12 +58,23 @@ impl IdentityChecks {
         for change in ClusterChange::find_all(evidence).unwrap_or_default() {
             notes.warn(change.to_string());
         }
-        if self.unlisted_server
-            && let Ok(Some(server)) = UnlistedServer::find(evidence)
-        {
+        if !self.diagnoses_server {
+            warn_of_unfinished_snapshots(evidence, &mut notes);
+        } else if let Ok(Some(server)) = UnlistedServer::find(evidence) {
             notes.warn(server.to_string());
         }
     }
+}
+
+/// Gives one warning for several unfinished snapshots. The replay warns of a single one.
+fn warn_of_unfinished_snapshots(evidence: &Evidence, mut notes: impl Notes) {
+    if !evidence.has_several_unfinished_snapshots() {
+        return;
+    }
+    let paths = evidence.unfinished_snapshots().map(|info| Path::new(&info.path));
+    let dir = paths.filter_map(Path::parent).next().map(|dir| dir.display().to_string()).unwrap_or_default();
+    let count = evidence.unfinished_snapshots().count();
+    notes.warn(format!("{dir}: {count} snapshots were never finished, and are left out"));
 }
 
 /// Warns of what the search for the log has passed over. A quiet success would hide that the wrong log may have been

@@ -20,6 +20,7 @@ mod prints;
 mod raftdb;
 mod raftdb_damage;
 mod salvage;
+mod server_files;
 mod stores;
 mod tail;
 mod timelines;

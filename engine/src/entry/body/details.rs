@@ -262,6 +262,21 @@ wire_struct! {
         address: WireText<'a> = "Address",
         port: i64 = "Port",
     }
+    #[doc(hidden)]
+    RootKeyDetails {
+        /// This is empty if the key's material is only in the keystore, as it is before Nomad 1.9.
+        wrapped_keys: Vec<WrappedKeyDetails<'a>> = "WrappedKeys",
+    }
+    /// The other fields of a wrapped key are secret.
+    #[doc(hidden)]
+    WrappedKeyDetails {
+        provider: WireText<'a> = "Provider",
+    }
+    #[doc(hidden)]
+    AllocSigningDetails {
+        /// The root key that signed the allocation's workload identities.
+        key_id: WireText<'a> = "SigningKeyID",
+    }
     VariableDetails {
         key_id: WireText<'a> = "KeyID",
         /// The time in Unix nanoseconds.

@@ -6,7 +6,9 @@ use std::path::Path;
 use zip::result::ZipError;
 use zip::{CompressionMethod, ZipArchive};
 
-use super::{EvidenceError, File, MAX_FILES, Parcel, Remarks, Spill, relative_path, unpacking_failure};
+use super::{
+    EvidenceError, File, MAX_FILES, Parcel, Remarks, Spill, counts_when_empty, relative_path, unpacking_failure,
+};
 
 const SUPPORTED_METHODS: [CompressionMethod; 3] =
     [CompressionMethod::STORE, CompressionMethod::DEFLATE, CompressionMethod::BZIP2];
@@ -32,6 +34,7 @@ fn unpack(file: &File, remarks: &mut Remarks) -> Result<Parcel, ZipError> {
     // All members share one temporary file, so the limit applies to their sum.
     let mut spill = Spill::new();
     let mut members = Vec::new();
+    let mut dirs = Vec::new();
     let mut stored = 0_u64;
     let mut damage = None;
     for number in 0..archive.len().min(MAX_FILES) {
@@ -39,6 +42,10 @@ fn unpack(file: &File, remarks: &mut Remarks) -> Result<Parcel, ZipError> {
         // Windows PowerShell writes backslashes.
         let name = String::from_utf8_lossy(member.name_raw()).replace('\\', "/");
         let Some(path) = relative_path(Path::new(&name)) else { continue };
+        if member.is_dir() && counts_when_empty(&path) {
+            dirs.push(path);
+            continue;
+        }
         if !member.is_file() {
             continue;
         }
@@ -69,5 +76,5 @@ fn unpack(file: &File, remarks: &mut Remarks) -> Result<Parcel, ZipError> {
         let part = unpacked.part(&format!("{}/{path}", file.path()), bytes.start, bytes.end - bytes.start);
         (path, part)
     });
-    Ok(Parcel { name: file.path().into(), files: files.collect() })
+    Ok(Parcel { name: file.path().into(), files: files.collect() }.with_dirs(dirs))
 }

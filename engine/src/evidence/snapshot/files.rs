@@ -13,16 +13,13 @@ use super::super::EvidenceError;
 use super::super::coverage::StateCoverage;
 use super::super::file::File;
 use super::super::place::{Dir, DirEntry};
-use super::{ExpectedState, Integrity, Snapshot, SnapshotInfo, highest_index};
+use super::{ExpectedState, Integrity, SNAPSHOTS, Snapshot, SnapshotInfo, UNFINISHED, highest_index};
 use crate::evidence::configuration::Server;
 use crate::types::{Index, Term};
 
 const META: &str = "meta.json";
 const STATE: &str = "state.bin";
 const SUMS: &str = "SHA256SUMS";
-
-/// The name of a snapshot's directory ends with this while its server writes it.
-const UNFINISHED: &str = ".tmp";
 
 const MAX_DESCRIPTION_LEN: u64 = 4 << 20;
 
@@ -57,7 +54,7 @@ struct Configuration {
 
 /// Returns the snapshots that belong to the log in a raft directory.
 pub fn beside(raft: &Dir) -> Vec<Snapshot> {
-    let Some(dir) = raft.dir("snapshots") else { return Vec::new() };
+    let Some(dir) = raft.dir(SNAPSHOTS) else { return Vec::new() };
     if dir.is_closed() {
         let path = dir.shown();
         let problem = format!("{path}: permission denied; its snapshots are not read");

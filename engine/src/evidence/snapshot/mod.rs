@@ -3,11 +3,12 @@
 //! A snapshot is a `meta.json`, its description, and a `state.bin`, its state. They are in a directory or an archive,
 //! or the `state.bin` is alone. `files` finds these files and reads the description, and `stream` splits the state into
 //! records. `Snapshot` combines the two, and verifies the state with `checksum`. `cluster_id` finds the cluster that a
-//! snapshot belongs to.
+//! snapshot belongs to, and `folder` reads the name of its folder.
 
 mod checksum;
 mod cluster_id;
 mod files;
+mod folder;
 pub mod stream;
 
 use std::io::{self, Read};
@@ -26,6 +27,9 @@ use stream::{RecordDamage, RecordMeasure, StateRecord};
 
 pub(super) use files::{Meta, converted, in_searched_dir, in_searched_subdirs};
 pub use files::{bare, beside, in_dir, list};
+#[doc(hidden)]
+pub use folder::SnapshotFolder;
+pub(super) use folder::{SNAPSHOTS, UNFINISHED};
 
 /// What is known about a snapshot without reading its state.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,6 +51,13 @@ pub struct SnapshotInfo {
 }
 
 impl SnapshotInfo {
+    /// Returns what the folder's name says, if the server never finished the snapshot. Its description may be empty.
+    #[doc(hidden)]
+    pub fn unfinished_folder(&self) -> Option<SnapshotFolder> {
+        let folder = SnapshotFolder::parse(Path::new(&self.path).file_name()?.to_str()?)?;
+        (!folder.is_finished).then_some(folder)
+    }
+
     /// Returns the time at the end of the snapshot's ID (docs/nomad/storage.md 6.1).
     pub(crate) fn taken_at(&self) -> Option<jiff::Timestamp> {
         let milliseconds = self.id.as_ref()?.rsplit('-').next()?;

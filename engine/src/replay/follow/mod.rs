@@ -72,6 +72,7 @@ pub enum StartCause {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FollowStep {
     Idle,
+    /// There are new entries, or the files beside the log have changed.
     Grew,
     /// The replay and its subscribers are outdated; [`Follower::cause`] says why.
     StartOver,
@@ -238,7 +239,9 @@ impl Follower {
             return Ok(self.start_over(cause));
         }
         let last = self.tail.last().max(last_delivered);
-        if last == last_delivered && !self.renewal.is_due(replay, &self.tail) && !self.version.is_due() {
+        let is_due = self.renewal.is_due(replay, &self.tail) || self.version.is_due();
+        let have_files_changed = self.tail.have_files_changed(&replay.evidence);
+        if last == last_delivered && !is_due && !have_files_changed {
             return Ok(FollowStep::Idle);
         }
         let new = last_delivered.next()..=last;
@@ -260,6 +263,10 @@ impl Follower {
         {
             return Ok(self.start_over(StartCause::Reinterpreted));
         }
+        if new.is_empty() && have_files_changed {
+            replay.pass_server_files(subscribers);
+            return Ok(FollowStep::Grew);
+        }
         if new.is_empty() {
             return Ok(FollowStep::Idle);
         }
@@ -277,6 +284,7 @@ impl Follower {
         }
         all.extend(subscribers.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber));
         replay.continue_run(new, !holes.is_empty(), &mut all)?;
+        replay.pass_server_files(&mut all);
         Ok(self.note_growth(replay, notes))
     }
 

@@ -6,12 +6,13 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::entry::message::Message;
 use crate::entry::message_type::number_of;
 use crate::error::Error;
 use crate::evidence::mirror::{Departure, Mirror};
+use crate::evidence::server_files::FileListing;
 use crate::evidence::snapshot::{Snapshot, SnapshotInfo};
 use crate::evidence::{Evidence, EvidenceError, LogType};
 use crate::replay::notes::Notes;
@@ -21,6 +22,9 @@ use crate::types::Index;
 /// The number of consecutive reads that must fail before a warning is given. A running server's files are
 /// often inconsistent for a moment.
 const WARN_AFTER_FAILURES: u64 = 3;
+
+/// A follower learns of a new root key from the log, and only then fetches the key's file from another server.
+const TIME_TO_FETCH_KEY: Duration = Duration::from_secs(10);
 
 pub(super) struct LogTail {
     pub path: PathBuf,
@@ -42,6 +46,8 @@ pub(super) struct LogTail {
     pub failures_in_a_row: u64,
     /// All reads whose failure had lasted long enough for a warning.
     pub failed_reads: u64,
+    /// When a read after the first one last found a new root key.
+    new_key_read_at: Option<Instant>,
 }
 
 impl LogTail {
@@ -58,6 +64,7 @@ impl LogTail {
             has_begun: is_unused(path),
             failures_in_a_row: 0,
             failed_reads: 0,
+            new_key_read_at: None,
         }
     }
 
@@ -96,7 +103,7 @@ impl LogTail {
             notes.note(format!("the server has changed its log store; now reading {store}"));
         }
         drop(mirror);
-        self.has_begun = true;
+        let is_first_read = !std::mem::replace(&mut self.has_begun, true);
         self.failures_in_a_row = if failure.is_some() { self.failures_in_a_row + 1 } else { 0 };
         if self.failures_in_a_row >= WARN_AFTER_FAILURES {
             self.failed_reads += 1;
@@ -127,6 +134,9 @@ impl LogTail {
         evidence.log.entries(self.last_read.next()..=Index(u64::MAX), &mut |record| {
             let message = if record.kind == LogType::Command { Message::read(record.data) } else { None };
             self.proven = self.proven.max(committed::proves(&record, message.as_ref(), || None).unwrap_or_default());
+            if !is_first_read && matches!(message, Some(Ok(Message::RootKeyMetaUpsert(_)))) {
+                self.new_key_read_at = Some(Instant::now());
+            }
             self.bytes += record.data.len() as u64;
             self.last_read = record.index;
         })
@@ -175,7 +185,25 @@ impl LogTail {
     pub fn evidence(&self) -> Evidence {
         let mut evidence = self.mirror().evidence(self.last());
         evidence.omit(self.unproven.iter().filter(|range| !range.is_empty()).cloned().collect());
+        if let Some(listing) = self.listing() {
+            evidence.wrap_log(listing);
+        }
         evidence
+    }
+
+    /// Returns the server's other files. Its keystore counts as unknown while it may be fetching a key.
+    fn listing(&self) -> Option<FileListing> {
+        let mut listing = self.mirror().listing.clone()?;
+        if self.new_key_read_at.is_some_and(|read_at| read_at.elapsed() < TIME_TO_FETCH_KEY) {
+            listing.files.keystore = None;
+        }
+        Some(listing)
+    }
+
+    /// Returns true if the server's other files are no longer those of the `earlier` evidence.
+    pub fn have_files_changed(&self, earlier: &Evidence) -> bool {
+        let earlier_files = earlier.log.facts().server_files.map(|listing| &listing.files);
+        self.listing().is_some_and(|listing| earlier_files != Some(&listing.files))
     }
 }
 

@@ -289,10 +289,7 @@ impl EvidenceSource {
 
     fn identity_checks(&self) -> IdentityChecks {
         let command = self.invocation.command;
-        IdentityChecks {
-            cluster_change: command.warns_of_cluster_change,
-            unlisted_server: command.warns_of_unlisted_server,
-        }
+        IdentityChecks { cluster_change: command.warns_of_cluster_change, diagnoses_server: command.diagnoses_server }
     }
 
     /// Refuses the options that this kind of source cannot honour, or warns of them. Only the first call does anything.

@@ -109,10 +109,11 @@ impl InfoCommand {
         for damage in &tally.damage {
             reporter.warn(damage.detail.as_str());
         }
-        let snapshots: Vec<_> = snapshots.iter().map(SnapshotCheck::of).collect();
-        for problem in snapshots.iter().filter_map(|snapshot| snapshot.problem.as_ref()) {
-            reporter.warn(problem.as_str());
+        for problem in evidence.snapshot_problems() {
+            reporter.warn(problem);
         }
+        let mut snapshots: Vec<_> = snapshots.iter().map(SnapshotCheck::of).collect();
+        snapshots.sort_by_key(|snapshot| snapshot.index);
         let are_all_unusable = !snapshots.is_empty() && snapshots.iter().all(|snapshot| snapshot.problem.is_some());
         let is_lost = log.bounds().is_none() && (carver.is_some() || are_all_unusable);
         let mut info = EvidenceInfo::new(&**log, window, &tally, snapshots, self.types, &self.names.0);
