@@ -21,7 +21,7 @@
 //! | `gate/` | Does a deploy work? |
 //!
 //! `continuation.rs` lets a doctor go on where an earlier one stopped, and `watch.rs` follows a growing log.
-//! `limits.rs` says what partial evidence has left unchecked.
+//! `limits.rs` says what partial evidence has left unchecked, and `server_files.rs` examines the files beside the log.
 
 mod advice;
 mod causes;
@@ -35,6 +35,7 @@ mod gate;
 mod incidents;
 mod limits;
 mod problems;
+mod server_files;
 mod settings;
 mod severity;
 mod status;
@@ -58,6 +59,7 @@ use crate::cluster::health::thresholds::RECENT_ELECTIONS;
 use crate::cluster::health::timeline::JobAvailability;
 use crate::cluster::model::scheduler::SchedulerRules;
 use crate::entry::message::Message;
+use crate::evidence::server_files::ServerFiles;
 use crate::evidence::snapshot::SnapshotInfo;
 use crate::evidence::{Evidence, Record};
 use crate::fsm::state::State;
@@ -397,6 +399,10 @@ impl Subscriber for Doctor<'_> {
     fn refreshed(&mut self, evidence: &Arc<Evidence>) {
         self.reader.refreshed(evidence);
         self.snapshots = snapshots_of(evidence);
+    }
+
+    fn server_files(&mut self, files: &ServerFiles, state: &State) {
+        self.examine_files(files, state);
     }
 
     fn wants_unreplayed(&self) -> bool {

@@ -78,6 +78,7 @@ use crate::doctor::types::name_list::NameList;
 use crate::doctor::types::shared_error::SharedError;
 use crate::doctor::types::terms::ProblemObject;
 use crate::doctor::types::wording::{SymptomPhrase, Wording};
+use crate::evidence::server_files::ServerFiles;
 use crate::fsm::table::{RowKey, TableRow};
 use crate::types::{Index, JobKey};
 use answer::diagnosis::{Diagnosis, LazyDiagnosis, found};
@@ -178,6 +179,21 @@ trait Check {
         None
     }
 
+    /// The files have no history, so this runs only after the server's last entry.
+    fn server_files<'e>(_files: &'e ServerFiles, _cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
+        None
+    }
+
+    /// Returns false if the copy lacks what the check needs to see. An open problem then stays open.
+    fn can_judge_files(_files: &ServerFiles) -> bool {
+        true
+    }
+
+    /// Returns a remark on files that are not a problem, as a sentence without a full stop.
+    fn note_on_files(_files: &ServerFiles) -> Option<String> {
+        None
+    }
+
     /// A check overrides this if it also looks at jobs that were purged or collected.
     fn run<'e>(object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         match object {
@@ -188,6 +204,7 @@ trait Check {
             CheckedObject::Row(key, row) => Self::row(key, row, cluster),
             CheckedObject::Token(token) => Self::token(token, cluster),
             CheckedObject::Servers => Self::servers(cluster),
+            CheckedObject::ServerFiles(files) => Self::server_files(files, cluster),
         }
     }
 
@@ -253,6 +270,14 @@ macro_rules! checks {
 
             pub fn outlasts_collection(self, cluster: &ClusterView<'_>) -> bool {
                 match self { $(CheckId::$check => $module::$check::outlasts_collection(cluster),)* }
+            }
+
+            pub fn can_judge_files(self, files: &ServerFiles) -> bool {
+                match self { $(CheckId::$check => $module::$check::can_judge_files(files),)* }
+            }
+
+            pub fn note_on_files(self, files: &ServerFiles) -> Option<String> {
+                match self { $(CheckId::$check => $module::$check::note_on_files(files),)* }
             }
 
             pub fn note_open_problem(self, open: &mut OpenProblems, since: Mark) {

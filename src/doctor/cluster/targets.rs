@@ -25,6 +25,8 @@ pub(crate) enum CheckTarget {
     /// By its accessor.
     Token(Arc<str>),
     Servers,
+    /// The files beside the log.
+    ServerFiles,
 }
 
 /// The smaller tables whose rows can have a problem.

@@ -17,6 +17,7 @@ use crate::cluster::health::{HealthRecord, Mark};
 use crate::cluster::model::JobModel;
 use crate::cluster::model::replacements::has_replacement;
 use crate::entry::body::details::{AllocDetails, EvalDetails};
+use crate::evidence::server_files::ServerFiles;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Deployment, Eval, Node};
 use crate::fsm::state::State;
@@ -63,6 +64,7 @@ pub(crate) enum CheckedObject<'e> {
     Row(&'e RowKey, &'e TableRow),
     Token(&'e TrackedToken),
     Servers,
+    ServerFiles(&'e ServerFiles),
 }
 
 impl<'e> ClusterView<'e> {
@@ -123,6 +125,12 @@ impl<'e> ClusterView<'e> {
     /// The same where no row shows when.
     pub fn by_now(&self) -> Mark {
         Mark { or_earlier: self.change_source == ChangeSource::Snapshot, ..self.now }
+    }
+
+    /// Returns the files beside the log, if they describe this moment.
+    pub fn server_files(&self) -> Option<&'e ServerFiles> {
+        let listed = self.tracker.server_files.as_ref()?;
+        (listed.entry == self.now.index).then_some(&listed.files)
     }
 
     pub fn creation_of(&self, eval: &Eval) -> Mark {

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use super::episode::Episode;
 use super::{EpisodeKey, Episodes};
 use crate::cluster::health::acts::ActTarget;
+use crate::doctor::checks::answer::diagnosis::SERVER;
 use crate::doctor::checks::{CheckFamily, CheckId, CheckRole};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
@@ -38,6 +39,7 @@ fn target_of(problem: &Problem) -> Option<CheckTarget> {
             Some(CheckTarget::Job(child.map_or(own.clone(), |id| JobKey::new(own.namespace.clone(), &**id))))
         }
         ProblemObject::Node => problem.evidence.nodes.first().map(|id| CheckTarget::Node(Id::new(id))),
+        ProblemObject::Servers if problem.object == SERVER => Some(CheckTarget::ServerFiles),
         ProblemObject::Servers => Some(CheckTarget::Servers),
         _ => None,
     }

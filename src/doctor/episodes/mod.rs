@@ -99,6 +99,12 @@ impl EpisodeKey {
     fn outlasts_collection(&self, cluster: &ClusterView<'_>) -> bool {
         matches!(self.topic, ProblemTopic::Check(check) if check.outlasts_collection(cluster))
     }
+
+    /// Returns true if the problem is one of the files beside the log, and they cannot show whether it goes on.
+    fn is_undecided(&self, target: &CheckTarget, cluster: &ClusterView<'_>) -> bool {
+        let (CheckTarget::ServerFiles, ProblemTopic::Check(check)) = (target, self.topic) else { return false };
+        cluster.server_files().is_none_or(|files| !check.can_judge_files(files))
+    }
 }
 
 /// The last outage of the target, if the target is a service or a system job.
@@ -118,6 +124,18 @@ fn is_recovering(target: &CheckTarget, cluster: &ClusterView<'_>) -> bool {
 impl Episodes {
     pub fn targets(&self) -> BTreeSet<CheckTarget> {
         self.of_target.keys().cloned().collect()
+    }
+
+    pub fn has_problem(&self, target: &CheckTarget) -> bool {
+        self.of_target.contains_key(target)
+    }
+
+    /// Gives each problem of the target a revision at its next examination, even if nothing has changed.
+    pub fn repeat_revisions(&mut self, target: &CheckTarget) {
+        let Some(revisions) = &mut self.revisions else { return };
+        for key in self.of_target.get(target).into_iter().flatten() {
+            revisions.forget(key);
+        }
     }
 
     fn open_problems(&self, target: &CheckTarget, keys: &[EpisodeKey], cluster: &ClusterView<'_>) -> OpenProblems {
@@ -204,6 +222,10 @@ impl Episodes {
         }
         let mut now: Vec<_> = found.keys().cloned().collect();
         for key in before.iter().filter(|key| !found.contains_key(key)) {
+            if key.is_undecided(target, cluster) {
+                now.push(key.clone());
+                continue;
+            }
             let is_held = self.is_held(key, target, cluster);
             let Some(episode) = self.open.get_mut(key) else { continue };
             if is_held {

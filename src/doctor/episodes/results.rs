@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 use super::description::Description;
 use crate::cluster::acts::{job_name, short};
 use crate::cluster::coverage::{TableSet, Traced, topics};
-use crate::doctor::checks::answer::diagnosis::{Diagnosis, LazyDiagnosis, SCHEDULER};
+use crate::doctor::checks::answer::diagnosis::{Diagnosis, LazyDiagnosis, SCHEDULER, SERVER};
 use crate::doctor::checks::answer::finding::CheckFinding;
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::errors::{ErrorKind, FailureReason};
@@ -89,6 +89,7 @@ pub(crate) fn run_checks(
         CheckTarget::Row(table, key) => cluster.state.row(*table, key).map(|row| CheckedObject::Row(key, row)),
         CheckTarget::Token(accessor) => cluster.tracker.tokens.get(accessor).map(CheckedObject::Token),
         CheckTarget::Servers => Some(CheckedObject::Servers),
+        CheckTarget::ServerFiles => cluster.server_files().map(CheckedObject::ServerFiles),
     };
     let Some(object) = object else { return CheckGap::None };
     if !can_be_judged(object, cluster) {
@@ -170,6 +171,7 @@ impl<'e> CheckResult<'e> {
         match self.target {
             CheckTarget::Scheduler => global(SCHEDULER),
             CheckTarget::Servers => global("servers"),
+            CheckTarget::ServerFiles => global(SERVER),
             CheckTarget::Node(id) if self.check.info().is_listed_by_id => global(&short(id)),
             CheckTarget::Node(id) => global(self.cluster.health.nodes.get(id).map_or("", |node| &node.name)),
             CheckTarget::Token(accessor) => global(
@@ -214,6 +216,7 @@ impl<'e> CheckResult<'e> {
                 (format!("ACL token {}", object.id), format!("token:{}", short(accessor)))
             }
             (CheckTarget::Row(TableName::CsiVolumes, _), _) => named("volume", "volume"),
+            (CheckTarget::ServerFiles, _) => ("the server".to_owned(), "--all".to_owned()),
             (_, ProblemObject::Service) => named("service", "service"),
             (_, ProblemObject::Variable) => named("variable", "variable"),
             (_, ProblemObject::Volume) => named("volume", "host-volume"),
@@ -284,7 +287,7 @@ impl CheckTarget {
             CheckTarget::Row(TableName::CsiPlugins, _) => ProblemObject::Plugin,
             CheckTarget::Row(..) => ProblemObject::Volume,
             CheckTarget::Token(_) => ProblemObject::Token,
-            CheckTarget::Servers => ProblemObject::Servers,
+            CheckTarget::Servers | CheckTarget::ServerFiles => ProblemObject::Servers,
         }
     }
 }

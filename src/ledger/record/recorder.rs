@@ -20,6 +20,7 @@ use crate::doctor::{
 };
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
+use crate::evidence::server_files::ServerFiles;
 use crate::evidence::{Damage, Evidence, Record};
 use crate::fsm::state::State;
 use crate::ledger::{Durability, FindingBatch, Ledger, LedgerSummary, LedgerWriter, ReportedFindings, Retention};
@@ -467,6 +468,10 @@ impl Subscriber for Recorder<'_> {
             subscriber.refreshed(evidence);
         }
         self.pacing.note_snapshots(evidence);
+    }
+
+    fn server_files(&mut self, files: &ServerFiles, state: &State) {
+        self.doctor.server_files(files, state);
     }
 
     fn reconstructed(&mut self, reconstruction: &Arc<Reconstruction>) {

@@ -96,7 +96,7 @@ fn diagnose_log(
     request: &AuditRequest<'_>,
     companion: Option<&mut dyn Subscriber>,
     question: &DiagnosisQuestion<'_>,
-    notes: impl Notes,
+    mut notes: impl Notes,
 ) -> Result<ClusterDiagnosis, Error> {
     let evidence = replay.evidence.clone();
     let bodies = LogBodies::of(&evidence);
@@ -117,7 +117,10 @@ fn diagnose_log(
         companions.push(companion);
     }
     // The doctor gets the whole audit, because a filter that matches no count leaves the evidence complete.
-    let whole_audit = auditor::audit_all_jobs(replay, request, &mut companions, notes)?;
+    let whole_audit = auditor::audit_all_jobs(replay, request, &mut companions, &mut notes)?;
+    for note in doctor.notes_on_files() {
+        notes.note(note);
+    }
     let asked = DoctorQuestion { scope: question.filter.scope(), subject: subject.as_ref() };
     let mut report = doctor.report(replay, &whole_audit.draft, asked, question.path);
     let mut audit = whole_audit.into_answer(request, replay)?;

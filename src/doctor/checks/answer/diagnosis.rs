@@ -24,6 +24,9 @@ use crate::types::JobKey;
 /// The `object` of the scheduler's problems.
 pub(crate) const SCHEDULER: &str = "scheduler";
 
+/// The `object` of the problems in the files beside the log.
+pub(crate) const SERVER: &str = "server";
+
 /// A check found its symptom. Gathering the facts takes longer, so that waits until somebody needs them.
 pub(crate) type LazyDiagnosis<'e> = Box<dyn FnOnce() -> Diagnosis<'e> + 'e>;
 

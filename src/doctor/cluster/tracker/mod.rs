@@ -27,6 +27,7 @@ use crate::cluster::model::statuses::{HasStatus, NodeStatus};
 use crate::entry::body::details::UpsertedTokens;
 use crate::entry::message::Message;
 use crate::evidence::Record;
+use crate::evidence::server_files::ServerFiles;
 use crate::fsm::id::Id;
 use crate::fsm::outcome::RowChange;
 use crate::fsm::state::State;
@@ -40,6 +41,14 @@ use stops::TrackedStops;
 use storage::TrackedStorage;
 use tokens::TrackedTokens;
 use voters::TrackedVoters;
+
+/// The files beside the log, with the entry that they describe.
+pub(crate) struct ListedFiles {
+    pub entry: Index,
+    pub files: ServerFiles,
+    /// True unless the files were the same at the earlier entry that they last described.
+    pub has_changed: bool,
+}
 
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Tracker {
@@ -55,6 +64,9 @@ pub(crate) struct Tracker {
     pub storage: TrackedStorage,
     pub tokens: TrackedTokens,
     pub voters: TrackedVoters,
+    /// Each replay lists the files anew, so no checkpoint has them.
+    #[serde(skip)]
+    pub server_files: Option<ListedFiles>,
     pub elections: Option<EventSeries>,
     /// The elections of the last hour.
     pub recent_elections: Vec<Mark>,

@@ -4,6 +4,7 @@ use jiff::ToSpan;
 use serde::Deserialize;
 use serde_json::Value;
 
+use crate::support::commands::run;
 use crate::support::doctor_json::{Problem, Severity};
 use crate::support::story::Story;
 
@@ -110,6 +111,24 @@ impl Scenario {
     #[track_caller]
     pub fn ends(&mut self, story: &Story) {
         let found = self.found_in(story, &self.problem().subject.object);
+        let [Problem { open: false, lead, .. }] = &found[..] else { panic!("the problem does not end: {found:#?}") };
+        self.sentences += &format!("ended: {}\n", lead.text);
+        self.has_ended = true;
+    }
+
+    /// Takes the place of [`Scenario::ends`] for a problem of the files beside the log, which have no history. Only a
+    /// ledger that has seen the story `before` the repair can list the problem as ended.
+    #[track_caller]
+    pub fn ends_in_ledger(&mut self, before: &Story, after: &Story) {
+        assert!(self.found_in(after, &self.problem().subject.object).is_empty(), "the problem does not end");
+        let dir = tempfile::tempdir().unwrap();
+        let ledger = dir.path().join("ledger.db");
+        let ledger = ledger.to_str().unwrap();
+        for story in [before, after] {
+            story.answer_to(&["audit", "--db", ledger]);
+        }
+        let mut found = problems_in(&run(&["doctor", "--all", "--json", ledger]).json());
+        found.retain(|problem| problem.involves(self.check));
         let [Problem { open: false, lead, .. }] = &found[..] else { panic!("the problem does not end: {found:#?}") };
         self.sentences += &format!("ended: {}\n", lead.text);
         self.has_ended = true;

@@ -8,6 +8,7 @@ mod deployments;
 mod job_spec;
 mod jobs;
 mod nodes;
+mod server_files;
 mod servers;
 mod snapshots;
 mod storage;
@@ -45,12 +46,14 @@ pub struct Story {
     nodes: BTreeMap<String, Value>,
     jobs: BTreeMap<String, jobs::SubmittedJob>,
     allocs: Vec<allocs::PlacedAlloc>,
+    /// The files beside the log, by their paths below the server's directory. Without any, the log is alone.
+    files: BTreeMap<String, Vec<u8>>,
 }
 
 impl Story {
     /// Begins with three servers, and with the nodes `ash` and `birch`.
     pub fn new() -> Self {
-        let names = BTreeSet::from(["scheduler", "servers"].map(String::from));
+        let names = BTreeSet::from(["scheduler", "server", "servers"].map(String::from));
         let mut story = Story { term: 1, now: START, names, ..Story::default() };
         story.set_voters(3).elect_leader().join("ash").join("birch");
         story
@@ -65,7 +68,8 @@ impl Story {
     /// Runs raftscope on the log so far.
     pub fn answer_to(&self, arguments: &[&str]) -> Output {
         let folder = tempfile::tempdir().unwrap();
-        let log = folder.path().join("raft.db");
+        let log = folder.path().join(if self.files.is_empty() { "raft.db" } else { "raft/raft.db" });
+        self.write_files(folder.path());
         write_entries(&log, Layout::default(), &self.entries, self.term).unwrap();
         raftscope([arguments, &[log.to_str().unwrap()]].concat())
     }
