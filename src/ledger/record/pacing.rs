@@ -34,6 +34,10 @@ impl FlushPacing {
         FlushPacing { pause: LONGEST_LAG.saturating_sub(longest_turn), flushed_at: now, flushed_through: Index(0) }
     }
 
+    pub fn has_flushed(&self, entry: Index) -> bool {
+        self.flushed_through == entry
+    }
+
     /// Returns true if the commits up to this entry are to be flushed now.
     pub fn take_due(&mut self, entry: Index, now: Instant) -> bool {
         let waiting = entry.0.abs_diff(self.flushed_through.0);

@@ -326,7 +326,9 @@ impl<'b> Recorder<'b> {
         if self.pacing.is_due() {
             self.write_checkpoint(state);
         }
-        let durability = if self.flushes.is_some() { Durability::Deferred } else { Durability::Flushed };
+        // A change of the files beside the log comes without a new entry, so no later flush would be due for it.
+        let can_wait = self.flushes.as_ref().is_some_and(|flushes| !flushes.has_flushed(self.doctor.now().index));
+        let durability = if can_wait { Durability::Deferred } else { Durability::Flushed };
         Ok(self.writer.commit(state, durability, notes)?)
     }
 
