@@ -26,9 +26,12 @@ struct At(&'static str, u64);
 
 /// Whether the check finds its symptom, in a problem of its own or in a stage of an outage.
 fn is_open(check: &str, log: &str, At(object, entry): At) -> bool {
-    // Wrong counts come from the audit, which a shared replay does not run.
-    let found =
-        if check == "wrong_count" { problems(log, &["--until", &entry.to_string()]) } else { problems_at(log, entry) };
+    // A shared replay neither runs the audit, which finds wrong counts, nor sees the files beside the log.
+    let found = if check == "wrong_count" || object == "server" {
+        problems(log, &["--until", &entry.to_string()])
+    } else {
+        problems_at(log, entry)
+    };
     still_open(all_of(object, found)).iter().any(|problem| {
         let mut stages = problem["stages"].as_array().into_iter().flatten();
         problem["check"] == check || stages.any(|stage| stage["check"] == check && stage["until"].is_null())

@@ -65,7 +65,7 @@ impl Playback {
     pub fn add(&mut self, evidence: &Evidence) {
         let mut add = |record: Record<'_>| _ = self.entries.insert(record.index.0, entry_of(&record));
         evidence.log.entries(Index(0)..=Index(u64::MAX), &mut add).unwrap();
-        for snapshot in &evidence.snapshots {
+        for snapshot in evidence.snapshots.iter().filter(|snapshot| snapshot.info().unfinished_folder().is_none()) {
             let mut state = vec![0x80];
             let read = snapshot.records(&mut |record| {
                 state.extend([&[record.kind], record.value].concat());

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use super::Story;
+use super::{Story, id_of};
 
 impl Story {
     pub fn put_file(&mut self, path: &str, content: impl AsRef<[u8]>) -> &mut Self {
@@ -14,6 +14,11 @@ impl Story {
     pub fn remove_file(&mut self, path: &str) -> &mut Self {
         self.files.remove(path).expect("the story has no such file");
         self
+    }
+
+    /// Returns the path of a root key's file.
+    pub fn key_file(key: &str) -> String {
+        format!("keystore/{}.nks.json", id_of(key))
     }
 
     /// Writes the files, and makes the directory for the log that they belong to.
