@@ -34,6 +34,7 @@ mod node_down;
 mod node_flapping;
 mod node_id_shared;
 mod node_ineligible;
+mod peers_json_unusable;
 mod plugin_unhealthy;
 mod preempted;
 mod registration_rejected;
@@ -380,6 +381,7 @@ checks! {
     node_flapping::NodeFlapping,
     node_id_shared::NodeIdShared,
     node_ineligible::NodeIneligible,
+    peers_json_unusable::PeersJsonUnusable,
     plugin_unhealthy::PluginUnhealthy,
     registration_rejected::RegistrationRejected,
     runs_failing::RunsFailing,

@@ -18,6 +18,7 @@ const KILLED: &str = "reports/batch-killed-by-drain/raft.tar.gz";
 const RECONNECT: &str = "reports/reconnect-kills-1.10/raft.tar.gz";
 const STUCK_CLAIM: &str = "reports/csi-stuck-claim/raft.tar.gz";
 const UNREGISTERED: &str = "reports/service-not-registered/raft.tar.xz";
+const UNUSED_PEERS: &str = "reports/peers-json-not-used/raft.tar.xz";
 const VOLUMES: &str = "reports/host-volume-kept/raft.tar.gz";
 const STALLED: &str = "incidents/night-2/stalled/server.tar.gz";
 
@@ -187,6 +188,7 @@ checks! {
     interrupted in ORDINARY_DAY: "bi-server" at 3000 until 3700, not "encoder" at 3000,
     #[ignore = "runs in CI"]
     deployment_stalled in LONG_NIGHT: "checkout" at 3810, not "reviews" at 3810,
+    peers_json_unusable in UNUSED_PEERS: "server" at 13 shown by "--all", not "server" at 12,
 }
 
 #[test]

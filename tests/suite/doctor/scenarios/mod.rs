@@ -10,6 +10,7 @@ mod harness;
 #[cfg(feature = "live")]
 mod health_checks;
 mod nodes;
+mod peers_json;
 mod servers;
 mod storage;
 mod tasks;
@@ -68,6 +69,7 @@ scenarios! {
     nodes::node_id_shared,
     nodes::node_ineligible,
     nodes::tasks_ended,
+    peers_json::peers_json_unusable,
     servers::eval_flood,
     servers::evals_failing,
     servers::frequent_elections,
