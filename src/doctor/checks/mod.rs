@@ -44,6 +44,7 @@ mod runs_failing;
 mod schedule_unreadable;
 mod scheduler_paused;
 mod service_unregistered;
+mod snapshots_failing;
 mod stale_service;
 mod still_running;
 mod stopped_in_bulk;
@@ -388,6 +389,7 @@ checks! {
     schedule_unreadable::ScheduleUnreadable,
     scheduler_paused::SchedulerPaused,
     service_unregistered::ServiceUnregistered,
+    snapshots_failing::SnapshotsFailing,
     stale_service::StaleService,
     still_running::StillRunning,
     stopped_in_bulk::StoppedInBulk,

@@ -13,6 +13,7 @@ const BULK_STOPS: &str = "incidents/bulk-stops/raft.tar.zst";
 const CLAIM: &str = "incidents/night-2/claim/server.tar.gz";
 const CLONED: &str = "reports/cloned-node/raft.tar.gz";
 const DUPLICATE: &str = "incidents/night-2/duplicate-name/server.tar.gz";
+const FAILING_SNAPSHOTS: &str = "reports/snapshots-keep-failing/raft.tar.xz";
 const FLAPPING: &str = "reports/leader-flapping/raft.tar.gz";
 const KILLED: &str = "reports/batch-killed-by-drain/raft.tar.gz";
 const RECONNECT: &str = "reports/reconnect-kills-1.10/raft.tar.gz";
@@ -189,6 +190,7 @@ checks! {
     #[ignore = "runs in CI"]
     deployment_stalled in LONG_NIGHT: "checkout" at 3810, not "reviews" at 3810,
     peers_json_unusable in UNUSED_PEERS: "server" at 13 shown by "--all", not "server" at 12,
+    snapshots_failing in FAILING_SNAPSHOTS: "server" at 132 shown by "--all", not "server" at 131,
 }
 
 #[test]

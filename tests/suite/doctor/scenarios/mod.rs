@@ -6,6 +6,7 @@
 mod allocations;
 mod batch_jobs;
 mod deployments;
+mod failed_snapshots;
 mod harness;
 #[cfg(feature = "live")]
 mod health_checks;
@@ -62,6 +63,7 @@ scenarios! {
     deployments::deployment_reverted,
     deployments::deployment_stalled,
     deployments::frequent_rollbacks,
+    failed_snapshots::snapshots_failing,
     nodes::drain_unfinished,
     nodes::driver_unhealthy,
     nodes::node_down,
