@@ -25,6 +25,7 @@ mod frequent_rollbacks;
 mod group_replaced;
 mod info;
 mod interrupted;
+mod key_not_in_keystore;
 mod launches_blocked;
 pub mod launches_missed;
 mod misplaced;
@@ -373,6 +374,7 @@ checks! {
     frequent_elections::FrequentElections,
     frequent_restarts::FrequentRestarts,
     frequent_rollbacks::FrequentRollbacks,
+    key_not_in_keystore::KeyNotInKeystore,
     launches_blocked::LaunchesBlocked,
     launches_missed::LaunchesMissed,
     misplaced::Misplaced,

@@ -16,6 +16,7 @@ const DUPLICATE: &str = "incidents/night-2/duplicate-name/server.tar.gz";
 const FAILING_SNAPSHOTS: &str = "reports/snapshots-keep-failing/raft.tar.xz";
 const FLAPPING: &str = "reports/leader-flapping/raft.tar.gz";
 const KILLED: &str = "reports/batch-killed-by-drain/raft.tar.gz";
+const LOST_KEY: &str = "reports/key-not-in-keystore/raft.tar.xz";
 const RECONNECT: &str = "reports/reconnect-kills-1.10/raft.tar.gz";
 const STUCK_CLAIM: &str = "reports/csi-stuck-claim/raft.tar.gz";
 const UNREGISTERED: &str = "reports/service-not-registered/raft.tar.xz";
@@ -191,6 +192,7 @@ checks! {
     deployment_stalled in LONG_NIGHT: "checkout" at 3810, not "reviews" at 3810,
     peers_json_unusable in UNUSED_PEERS: "server" at 13 shown by "--all", not "server" at 12,
     snapshots_failing in FAILING_SNAPSHOTS: "server" at 132 shown by "--all", not "server" at 131,
+    key_not_in_keystore in LOST_KEY: "server" at 31 shown by "--all", not "server" at 30,
 }
 
 #[test]

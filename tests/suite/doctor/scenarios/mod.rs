@@ -10,6 +10,7 @@ mod failed_snapshots;
 mod harness;
 #[cfg(feature = "live")]
 mod health_checks;
+mod keystore;
 mod nodes;
 mod peers_json;
 mod servers;
@@ -64,6 +65,7 @@ scenarios! {
     deployments::deployment_stalled,
     deployments::frequent_rollbacks,
     failed_snapshots::snapshots_failing,
+    keystore::key_not_in_keystore,
     nodes::drain_unfinished,
     nodes::driver_unhealthy,
     nodes::node_down,
