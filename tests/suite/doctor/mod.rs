@@ -44,6 +44,7 @@ mod repairs;
 mod repeats;
 mod replays;
 mod scenarios;
+mod server_files;
 mod settings;
 mod severity;
 mod system_jobs;
