@@ -1,12 +1,15 @@
 //! A voter has left the raft configuration, and those that remain can tolerate fewer failures.
 
 use super::*;
-use crate::doctor::cluster::tracker::voters::{VoterLoss, WITHOUT_RESERVE};
+use crate::doctor::cluster::tracker::voters::{VoterLoss, VoterRemoval, WITHOUT_RESERVE};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct VoterLost {
     addresses: NameList,
     voters: usize,
+    /// This is `None` if the entry at which the problem began has removed all of these voters.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    removals: Option<NameList<VoterRemoval>>,
 }
 
 impl Symptom {
@@ -20,7 +23,8 @@ impl Symptom {
 impl VoterLost {
     fn loss(&self, since: Mark) -> VoterLoss {
         let addresses = self.addresses.shown().cloned().collect();
-        VoterLoss { since, addresses, before: self.voters + self.addresses.len() }
+        let removals = self.removals.iter().flat_map(NameList::shown).cloned().collect();
+        VoterLoss { since, addresses, before: self.voters + self.addresses.len(), removals }
     }
 }
 
@@ -38,11 +42,14 @@ impl Check for VoterLost {
         let voters = cluster.tracker.voters.count();
         let loss = cluster.tracker.voters.loss.as_ref()?;
         found(move || {
-            let symptom = VoterLost { addresses: NameList::of(loss.addresses.iter().cloned()), voters };
+            let has_later_removal = loss.removals.iter().any(|removal| removal.entry != loss.since.index);
+            let removals = has_later_removal.then(|| NameList::of(loss.removals.iter().cloned()));
+            let symptom = VoterLost { addresses: NameList::of(loss.addresses.iter().cloned()), voters, removals };
             Diagnosis::new(loss.since, symptom)
                 .effect(SymptomEffect::VotersLeft(voters))
                 .magnitude(loss.addresses.len())
-                .next_nomad("operator raft list-peers", "", "")
+                // The cluster may have no leader to answer.
+                .next_nomad("operator raft list-peers -stale", "", "")
         })
     }
 
@@ -55,6 +62,10 @@ impl Check for VoterLost {
         };
         let left = counted(self.voters, "voter");
         format!("lost the {noun} {}, and {} {left} left{risk}", self.addresses, tense.pick("have", "had"))
+    }
+
+    fn reason(&self, _: Wording) -> Option<String> {
+        Some(self.removals.as_ref()?.words(|removal| format!("entry {} removed {}", removal.entry, removal.address)))
     }
 
     fn outlasts_collection(cluster: &ClusterView<'_>) -> bool {

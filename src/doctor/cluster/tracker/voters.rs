@@ -28,6 +28,15 @@ pub struct VoterLoss {
     pub addresses: Vec<String>,
     /// How many voters there were before the first of these left.
     pub before: usize,
+    /// This lacks the voters whose removal only a snapshot shows.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removals: Vec<VoterRemoval>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct VoterRemoval {
+    pub entry: Index,
+    pub address: String,
 }
 
 impl VoterLoss {
@@ -77,7 +86,14 @@ impl TrackedVoters {
         let count = self.count();
         if count < before {
             let gone = old.into_iter().filter(|(id, _)| !self.voters.contains_key(id)).map(|(_, address)| address);
-            self.loss.get_or_insert(VoterLoss { since: at, addresses: Vec::new(), before }).addresses.extend(gone);
+            let loss =
+                self.loss.get_or_insert(VoterLoss { since: at, addresses: Vec::new(), before, removals: Vec::new() });
+            for address in gone {
+                if !at.or_earlier {
+                    loss.removals.push(VoterRemoval { entry: at.index, address: address.clone() });
+                }
+                loss.addresses.push(address);
+            }
         }
         self.loss.take_if(|loss| loss.is_over(count));
     }

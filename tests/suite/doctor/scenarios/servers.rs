@@ -104,6 +104,12 @@ pub fn voter_lost(check: &mut Scenario) {
     check.ends(&story);
 }
 
+#[test]
+fn each_lost_voter_is_reported_with_the_entry_that_removed_it() {
+    let mut story = Story::new();
+    snapshot!(story.set_voters(2).set_voters(1).printed("doctor --jq .problems[].text"));
+}
+
 pub fn token_expired(check: &mut Scenario) {
     let mut story = Story::new();
     let pipeline = story.create_token("pipeline", 1.hour());
