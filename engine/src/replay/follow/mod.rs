@@ -240,7 +240,7 @@ impl Follower {
         }
         let last = self.tail.last().max(last_delivered);
         let is_due = self.renewal.is_due(replay, &self.tail) || self.version.is_due();
-        let have_files_changed = self.tail.have_files_changed(&replay.evidence);
+        let have_files_changed = self.tail.have_files_changed(last, &replay.evidence);
         if last == last_delivered && !is_due && !have_files_changed {
             return Ok(FollowStep::Idle);
         }

@@ -200,10 +200,11 @@ impl LogTail {
         Some(listing)
     }
 
-    /// Returns true if the server's other files are no longer those of the `earlier` evidence.
-    pub fn have_files_changed(&self, earlier: &Evidence) -> bool {
-        let earlier_files = earlier.log.facts().server_files.map(|listing| &listing.files);
-        self.listing().is_some_and(|listing| earlier_files != Some(&listing.files))
+    /// Returns true if the server's other files describe this entry, and are no longer those of the `earlier` evidence.
+    pub fn have_files_changed(&self, entry: Index, earlier: &Evidence) -> bool {
+        let Some(listing) = self.listing() else { return false };
+        let earlier_files = earlier.log.facts().server_files.map(|earlier| earlier.files.clone()).unwrap_or_default();
+        listing.last_entry == entry && listing.files != earlier_files
     }
 }
 
