@@ -141,7 +141,7 @@ fn the_stages_of_the_doctor_import_one_way() {
     for SourceFile { path: file, lines, .. } in files() {
         let Ok(inside) = file.strip_prefix("src/doctor") else { continue };
         let folder = inside.iter().next().unwrap().to_str().unwrap();
-        if ["mod.rs", "continuation.rs", "limits.rs", "watch.rs", "watch"].contains(&folder) {
+        if ["mod.rs", "continuation.rs", "limits.rs", "server_files.rs", "watch.rs", "watch"].contains(&folder) {
             continue;
         }
         let own = place(folder).unwrap_or_else(|| panic!("{folder} is not a stage"));
