@@ -28,6 +28,8 @@ pub(crate) enum CheckTarget {
     Token(Arc<str>),
     /// The raft cluster: its voters and its elections.
     Servers,
+    /// The files beside the log.
+    ServerFiles,
 }
 
 /// The smaller tables whose rows can have a problem.

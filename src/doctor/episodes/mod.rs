@@ -105,6 +105,12 @@ impl EpisodeKey {
     fn outlasts_collection(&self, cluster: &ClusterView<'_>) -> bool {
         matches!(self.topic, ProblemTopic::Check(check) if check.outlasts_collection(cluster))
     }
+
+    /// Returns true if the problem is one of the files beside the log, and they cannot show whether it goes on.
+    fn is_undecided(&self, target: &CheckTarget, cluster: &ClusterView<'_>) -> bool {
+        let (CheckTarget::ServerFiles, ProblemTopic::Check(check)) = (target, self.topic) else { return false };
+        cluster.server_files().is_none_or(|files| !check.can_judge_files(files))
+    }
 }
 
 /// Returns the last outage of the target, if the target is a service or a system job.
@@ -139,6 +145,18 @@ fn is_unrepaired_since(collected: Index, job: &RowKey, problem: &EpisodeKey, clu
 impl Episodes {
     pub fn targets(&self) -> BTreeSet<CheckTarget> {
         self.of_target.keys().cloned().collect()
+    }
+
+    pub fn has_problem(&self, target: &CheckTarget) -> bool {
+        self.of_target.contains_key(target)
+    }
+
+    /// Gives each problem of the target a revision at its next examination, even if nothing has changed.
+    pub fn repeat_revisions(&mut self, target: &CheckTarget) {
+        let Some(revisions) = &mut self.revisions else { return };
+        for key in self.of_target.get(target).into_iter().flatten() {
+            revisions.forget(key);
+        }
     }
 
     /// Returns what the checks need to know of the problems that a target already has. `keys` are its episodes.
@@ -228,7 +246,7 @@ impl Episodes {
         }
         let mut keys_now: Vec<_> = found.keys().cloned().collect();
         for key in keys_before.iter().filter(|key| !found.contains_key(key)) {
-            let stays_open = self.close_or_hold(key, target, cluster);
+            let stays_open = key.is_undecided(target, cluster) || self.close_or_hold(key, target, cluster);
             if stays_open {
                 keys_now.push(key.clone());
             }

@@ -18,7 +18,6 @@ use crate::doctor::problems::headline::ViewHeadline;
 use crate::doctor::problems::hint::ProblemHint;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::repair::ProblemRepair;
-
 use crate::doctor::types::period::Period;
 use crate::doctor::types::terms::ProblemSeverity;
 

@@ -20,6 +20,7 @@ use crate::doctor::{
 };
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
+use crate::evidence::server_files::ServerFiles;
 use crate::evidence::{Damage, Evidence, Record};
 use crate::fsm::state::State;
 use crate::ledger::writer::{Commit, FoundFaults, FoundStretches, Observations};
@@ -301,6 +302,8 @@ impl<'b> Recorder<'b> {
         let revisions = self.history.revisions.as_mut();
         let is_reported = self.delivery == FindingDelivery::Returned;
         let now = self.doctor.now().index;
+        // A change of the files beside the log comes without a new entry, so no later flush would be due for it.
+        let can_wait = self.flushes.as_ref().is_some_and(|flushes| !flushes.has_flushed(now));
         let commit = Commit {
             state,
             acts,
@@ -314,7 +317,7 @@ impl<'b> Recorder<'b> {
             problems,
             doctor: &mut self.doctor,
             wants_checkpoint: self.pacing.is_due() && !self.pacing.has_saved(now),
-            durability: if self.flushes.is_some() { Durability::Deferred } else { Durability::Flushed },
+            durability: if can_wait { Durability::Deferred } else { Durability::Flushed },
         };
         let result = self.writer.commit(commit, notes)?;
         self.note_ended(&result.healed_counts);
@@ -447,6 +450,10 @@ impl Subscriber for Recorder<'_> {
             subscriber.refreshed(evidence);
         }
         self.pacing.note_snapshots(evidence);
+    }
+
+    fn server_files(&mut self, files: &ServerFiles, state: &State) {
+        self.doctor.server_files(files, state);
     }
 
     fn reconstructed(&mut self, reconstruction: &Arc<Reconstruction>) {

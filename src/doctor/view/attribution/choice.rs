@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use super::{CauseAttribution, CauseFinding, StageOrder};
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::room::FreeRoom;
-
 use crate::doctor::incidents::Incident;
 use crate::doctor::problems::problem::{Problem, ProblemStage};
 

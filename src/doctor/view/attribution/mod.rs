@@ -8,7 +8,6 @@ mod words;
 
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::room::FreeRoom;
-
 use crate::doctor::cluster::errors::ExternalSystem;
 use crate::doctor::problems::facts::{ProblemFacts, WordedSetting};
 use crate::doctor::problems::problem::{Problem, ProblemStage};

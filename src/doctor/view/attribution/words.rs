@@ -5,7 +5,6 @@ use jiff::Timestamp;
 use super::{CauseAttribution, CauseFinding, StageOrder};
 use crate::cluster::health::Mark;
 use crate::cluster::words::{capitalized, counted, times};
-
 use crate::doctor::cluster::errors::ExternalSystem;
 use crate::doctor::problems::facts::ProblemFacts;
 

@@ -6,10 +6,13 @@
 mod allocations;
 mod batch_jobs;
 mod deployments;
+mod failed_snapshots;
 mod harness;
 #[cfg(feature = "live")]
 mod health_checks;
+mod keystore;
 mod nodes;
+mod peers_json;
 mod servers;
 mod storage;
 mod tasks;
@@ -61,6 +64,8 @@ scenarios! {
     deployments::deployment_reverted,
     deployments::deployment_stalled,
     deployments::frequent_rollbacks,
+    failed_snapshots::snapshots_failing,
+    keystore::key_not_in_keystore,
     nodes::drain_unfinished,
     nodes::driver_unhealthy,
     nodes::node_down,
@@ -68,6 +73,7 @@ scenarios! {
     nodes::node_id_shared,
     nodes::node_ineligible,
     nodes::tasks_ended,
+    peers_json::peers_json_unusable,
     servers::eval_flood,
     servers::evals_failing,
     servers::frequent_elections,
