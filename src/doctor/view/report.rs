@@ -240,7 +240,10 @@ impl DoctorReport {
         move |problem| {
             let Some(until) = problem.until else { return true };
             let [first, last] = [Index(0), until.index].map(|entry| (&problem.namespace, &problem.object, entry));
-            by_start.range(first..=last).next_back().is_none_or(|(_, parent)| !problem.record.is_continued_by(parent))
+            by_start
+                .range(first..=last)
+                .next_back()
+                .is_none_or(|(_, parent)| !problem.record.is_continued_by(&parent.record))
         }
     }
 

@@ -112,7 +112,7 @@ fn items_of_problems(numbered: &NumberedIncident<'_>, clock: ReportClock) -> Vec
     let account = facts::of_incident(view, clock);
     items.extend(account.iter().filter(|line| !line.is_routine).map(|line| fact(line, clock)));
     // The restarts within a crash loop would only be counted a second time.
-    let is_repeated = |problem: &Problem| view.lead.is_some_and(|lead| problem.record.is_covered_by(lead));
+    let is_repeated = |problem: &Problem| view.lead.is_some_and(|lead| problem.record.is_covered_by(&lead.record));
     let members: Vec<_> = view.members().filter(|member| !is_repeated(member.problem)).take(PROBLEMS + 1).collect();
     match members.len() {
         0 => {}

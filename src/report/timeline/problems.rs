@@ -75,7 +75,7 @@ fn notable_rows(NumberedIncident { number, incident, .. }: &NumberedIncident<'_>
     let problems = incident.notable_problems();
     let mut rows = Vec::new();
     for problem in &problems {
-        if problems.len() <= FEW_PROBLEMS && problems.iter().any(|other| problem.record.is_covered_by(other)) {
+        if problems.len() <= FEW_PROBLEMS && problems.iter().any(|other| problem.record.is_covered_by(&other.record)) {
             continue;
         }
         let omits_end = problems.len() <= FEW_PROBLEMS && problems.iter().any(|other| is_superseded_by(problem, other));

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use raftscope::audit::report::AuditVerdict;
 use raftscope::cluster::words::times::TimeStyle;
-use raftscope::doctor::{DoctorReport, Problem};
+use raftscope::doctor::DoctorReport;
 use raftscope::ledger::LedgerFile;
 use raftscope::render::Format;
 use raftscope::render::card::Card;
