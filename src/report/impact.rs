@@ -14,7 +14,7 @@ use super::postmortem::PostMortem;
 use crate::cluster::health::thresholds::FIRST_ATTEMPT;
 use crate::cluster::health::timeline::{Capacity, OutageMeasure, ServiceState};
 use crate::cluster::words::counted;
-use crate::doctor::{Length, Mark, Problem, ProblemCause, ProblemObject, ProblemSeverity, SECOND};
+use crate::doctor::{Length, Mark, Period, Problem, ProblemCause, ProblemObject, ProblemSeverity, SECOND};
 
 const ROWS: usize = 80;
 /// If more jobs are affected, only the `WORST_JOBS` of each incident get their own rows, and its other jobs share one.
@@ -336,9 +336,9 @@ impl AffectedJob<'_> {
     /// Returns how long the job had any problem.
     fn length(&self, now: Mark) -> Length {
         let mut total = Length::ZERO;
-        for (problems, end) in self.periods(now, |_| true) {
-            let start = problems.first().map_or(end, |problem| problem.since);
-            total = total.plus(length::between(start, end));
+        for (problems, _) in self.periods(now, |_| true) {
+            let overlapping: Vec<_> = problems.iter().map(|problem| problem.record.period(now)).collect();
+            total = total.plus(Period::covering(&overlapping, now).map_or(Length::ZERO, Period::length));
         }
         total
     }

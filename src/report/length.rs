@@ -1,11 +1,7 @@
 //! Lengths of time, in the words of a report. [`Length`] decides what is known of them.
 
 use crate::cluster::words::counted;
-use crate::doctor::{Length, Mark, Period, SECOND};
-
-pub(super) fn between(since: Mark, end: Mark) -> Length {
-    end.since(since).map_or(Length::Unknown, |nanos| Length::measured(nanos.max(0), since.or_earlier))
-}
+use crate::doctor::{Length, Period, SECOND};
 
 /// Returns words such as `3 min 11 s`, `at least 3 min` or `unknown`.
 pub(super) fn words(length: Length) -> String {

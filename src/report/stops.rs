@@ -5,7 +5,7 @@ use super::outline::ReportClock;
 use crate::cluster::acts::job_name;
 use crate::cluster::acts::operations::StopMethod;
 use crate::cluster::words::first_of;
-use crate::doctor::{JobStop, Length, Mark};
+use crate::doctor::{JobStop, Length, Mark, Period};
 use crate::types::JobKey;
 
 /// A stop that the doctor saw in a state, or that only an entry shows.
@@ -79,9 +79,9 @@ impl ReportStop {
 
     fn length(&self, clock: ReportClock) -> Length {
         match self.end {
-            StopEnd::Started(until) if !until.or_earlier => length::between(self.at, until),
-            StopEnd::Open => length::between(self.at, clock.today),
-            _ => Length::Unknown,
+            StopEnd::Started(until) => Period::new(self.at, Some(until), clock.today).length(),
+            StopEnd::Open => Period::new(self.at, None, clock.today).length(),
+            StopEnd::Unknown => Length::Unknown,
         }
     }
 

@@ -83,17 +83,17 @@ impl Period {
     /// Returns the length. A bound of less than a second says nothing, so the length is then unknown.
     pub(crate) fn length(self) -> Length {
         let Some(between_marks) = self.nanos else { return Length::Unknown };
+        let may_be_longer = self.since.or_earlier || self.may_have_continued;
         if let Some(least) = self.earliest_end.and_then(|end| end.since(self.since))
             && least >= SECOND
         {
-            let may_be_longer = self.since.or_earlier || self.may_have_continued;
             return if may_be_longer { Length::AtLeast(least) } else { Length::Between { least, most: between_marks } };
         }
         let may_be_shorter = self.until.is_some_and(|until| until.or_earlier);
-        match (self.since.or_earlier, may_be_shorter) {
+        match (may_be_longer, may_be_shorter) {
             (false, false) => Length::Exact(between_marks),
             (true, false) if between_marks >= SECOND => Length::AtLeast(between_marks),
-            (false, true) if between_marks >= SECOND && !self.may_have_continued => Length::AtMost(between_marks),
+            (false, true) if between_marks >= SECOND => Length::AtMost(between_marks),
             _ => Length::Unknown,
         }
     }
@@ -189,6 +189,14 @@ mod tests {
             Period { earliest_end: Some(at(15)), ..Period::new(at(10), Some(at(30).as_upper_bound()), at(99)) };
         assert_eq!(period.length(), Length::Between { least: 5 * SECOND, most: 20 * SECOND });
         assert_eq!(Period { may_have_continued: true, ..period }.length(), Length::AtLeast(5 * SECOND));
+    }
+
+    #[test]
+    fn a_part_that_may_have_gone_on_makes_the_whole_a_lower_bound() {
+        let doubtful = Period::new(at(10), Some(at(30).as_upper_bound()), at(99)).with_gap(Some(at(15)), true);
+        let certain = Period::new(at(12), Some(at(40)), at(99));
+        let whole = Period::covering(&[doubtful, certain], at(99)).unwrap();
+        assert_eq!(whole.length(), Length::AtLeast(30 * SECOND));
     }
 
     #[test]

@@ -94,10 +94,12 @@ impl UnexaminedEntries {
                 continue;
             }
             let first = if is_leading { start } else { mark(from, time_of(from.prev())?) };
-            let end_time = match time_of(to)? {
-                None if to < last => time_of(to.next())?,
-                time => time,
-            };
+            let mut end_time = time_of(to)?;
+            // An older recorder gave the state after a gap the time of the last entry before the gap.
+            let is_misdated = self.is_of_ledger && !is_leading && end_time <= first.time;
+            if to < last && (end_time.is_none() || is_misdated) {
+                end_time = time_of(to.next())?.or(end_time);
+            }
             ranges.push(UnexaminedRange { first, last: mark(to, end_time), is_leading, ends_with_state });
         }
         let failures = if ranges.is_empty() { Vec::new() } else { self.failures.finish() };

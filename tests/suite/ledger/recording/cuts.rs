@@ -149,12 +149,25 @@ fn a_run_between_two_crashes_proves_no_end() {
     assert_eq!(feed["may_have_continued"], true, "{feed}");
 }
 
-/// Another server's ledger shows that `mail` recovered at 11:09:51.
-#[test]
-fn the_time_that_an_older_recorder_gave_the_end_of_a_gap_is_corrected() {
+/// Returns a ledger from 0.4.0 in which the outage of `mail` ends in a gap. Another server's ledger shows that `mail`
+/// recovered at 11:09:51.
+fn ledger_with_misdated_gap() -> TestLedger {
     let ledger = TestLedger::new();
     let packed = File::open(fixture("reports/gap-end-time/gap.db.xz")).unwrap();
     std::io::copy(&mut lzma_rust2::XzReader::new(packed, true), &mut File::create(&ledger.path).unwrap()).unwrap();
+    ledger
+}
+
+#[test]
+fn a_report_gives_a_range_for_an_outage_that_ends_in_a_gap() {
+    let report = ledger_with_misdated_gap().answer(3, &["report", "--format", "markdown", "mail"]).stdout;
+    assert!(report.contains("| 1 min 34 s to 5 min 9 s |"), "{report}");
+    assert!(report.contains("from 11:07:45 to 11:11:20"), "{report}");
+}
+
+#[test]
+fn the_time_that_an_older_recorder_gave_the_end_of_a_gap_is_corrected() {
+    let ledger = ledger_with_misdated_gap();
     let whole = ledger.portable_answer(3, "doctor --all mail");
     // Just after the gap, `mail` has not yet run for ten minutes.
     snapshot!(joined([whole, ledger.portable_answer(3, "doctor --all --until 832 mail")]));
