@@ -253,6 +253,19 @@ fn the_model_reads_neither_files_nor_the_state() {
 }
 
 #[test]
+fn only_the_store_of_the_ledger_has_sql() {
+    let words = ["SELECT ", " INTO ", " FROM ", " WHERE ", "PRAGMA ", "execute_batch(", ".pragma_", "CachedQueries"];
+    // `older/` has the SQL for earlier schemas, and one refusal tells the user which statement to run.
+    let may_have_sql =
+        |file: &&SourceFile| ["ledger::store", "ledger::older"].iter().any(|module| is_in(&file.module, module));
+    let has_sql = |line: &&String| words.iter().any(|word| line.contains(word)) && !line.contains("`sqlite3 FILE");
+    assert!(files().iter().filter(may_have_sql).any(|file| file.lines.iter().any(|line| has_sql(&line))));
+    for file in files().iter().filter(|file| !may_have_sql(file)) {
+        assert_eq!(file.lines.iter().find(has_sql), None, "{}: SQL belongs in src/ledger/store/", file.path.display());
+    }
+}
+
+#[test]
 fn only_the_decision_proves_a_cause() {
     let proves = |line: &String| line.replace("== CauseBasis::Proven", "").contains("CauseBasis::Proven");
     let provers: Vec<_> = files().iter().filter(|file| file.lines.iter().any(proves)).map(|file| &file.path).collect();
