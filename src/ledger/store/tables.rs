@@ -89,19 +89,38 @@ retention: &[Expiry::Run(
                                                     AND later.idx > spec.idx AND later.idx <= ?1)
                  OR (namespace, job) NOT IN (
                      SELECT namespace, job FROM job_row WHERE idx <= (SELECT idx FROM base)
-                     UNION SELECT namespace, job FROM event WHERE idx <= (SELECT idx FROM base) AND job NOT NULL))")] },
-Table { name: "guilty_entry", removal: Removal::Keep, retention: &[Expiry::Run(
+                     UNION SELECT namespace, job FROM event WHERE idx <= (SELECT idx FROM base) AND job NOT NULL))",
+        )],
+    },
+    Table {
+        name: "guilty_entry",
+        // The rows go with their fault. A fault that stays counts its rows, so the merging takes them out of both.
+        removal: Removal::Run(&["DELETE FROM guilty_entry WHERE (namespace, job, idx) IN (
+                 SELECT namespace, job, guilty.idx FROM fault CROSS JOIN guilty_entry AS guilty USING (namespace, job)
+                  WHERE fault.idx BETWEEN ?1 AND ?2 AND guilty.idx >= fault.idx
+                    AND (until_idx IS NULL OR guilty.idx < until_idx))"]),
+        retention: &[Expiry::Run(
             "DELETE FROM guilty_entry WHERE (namespace, job, idx) IN (
                  SELECT namespace, job, guilty.idx FROM fault CROSS JOIN guilty_entry AS guilty USING (namespace, job)
-                  WHERE lasts = 0 AND until_idx <= ?1 AND guilty.idx < until_idx)")] },
-Table { name: "fault", removal: Removal::DeleteRows, retention: &[Expiry::Run("DELETE FROM fault WHERE lasts = 0 AND until_idx <= ?1")] },
-Table { name: "finding", removal: Removal::DeleteRows,
-// The new base was replayed past any unreadable entry, so the last such finding stays as a warning. A count that
-// is still wrong keeps the first time that it went below zero, and the first for which the children are known.
-retention: &[Expiry::Run(
+                  WHERE lasts = 0 AND until_idx <= ?1 AND guilty.idx < until_idx)",
+        )],
+    },
+    Table {
+        name: "fault",
+        removal: Removal::DeleteRows,
+        retention: &[Expiry::Run("DELETE FROM fault WHERE lasts = 0 AND until_idx <= ?1")],
+    },
+    Table {
+        name: "finding",
+        removal: Removal::DeleteRows,
+        // The new base was replayed past any unreadable entry, so the last such finding stays as a warning. A count
+        // that is still wrong keeps the first time that it went below zero, and the first for which the children are
+        // known.
+        retention: &[Expiry::Run(
             "DELETE FROM finding AS old WHERE idx <= ?1 AND NOT lasts AND coalesce(until_idx, idx) <= ?1
                 AND id IS NOT (SELECT max(id) FROM finding
-                                WHERE idx <= ?1 AND kind IN ('unknown_type', 'undecodable_entry') AND severity != 'note')
+                                WHERE idx <= ?1 AND kind IN ('unknown_type', 'undecodable_entry')
+                                  AND severity != 'note')
                 AND NOT (kind = 'negative' AND EXISTS (
                     SELECT 1 FROM finding drift
                      WHERE (kind, namespace, parent, counter) = ('drift', old.namespace, old.parent, old.counter)
@@ -200,6 +219,7 @@ pub(crate) fn expire_entries(conn: &Connection, last: Index) -> Result<()> {
 mod tests {
     use super::*;
     use crate::ledger::store::schema::Schema;
+    use crate::ledger::store::sql::CachedQueries;
 
     #[test]
     fn the_list_has_each_table_of_the_schema_once() {
@@ -209,5 +229,19 @@ mod tests {
         declared.sort_unstable();
         listed.sort_unstable();
         assert_eq!(listed, declared);
+    }
+
+    #[test]
+    fn a_removed_fault_takes_its_guilty_entries_along() {
+        let conn = Connection::open_in_memory().unwrap();
+        conn.execute_batch(crate::ledger::store::schema::SQL).unwrap();
+        let rows = "INSERT INTO fault (namespace, job, idx, term, until_idx, lasts, counters, groups, causes)
+                    VALUES ('default', 'etl', 10, 2, 20, 0, '{}', '{}', '[]'),
+                           ('default', 'etl', 30, 2, NULL, 1, '{}', '{}', '[]');
+                    INSERT INTO guilty_entry SELECT 'default', 'etl', value, 'lost_parent'
+                    FROM json_each('[15, 35, 45]')";
+        conn.execute_batch(rows).unwrap();
+        remove_entries(&conn, Index(25), Index(40)).unwrap();
+        assert_eq!(conn.find_indexes("SELECT idx FROM guilty_entry", []).unwrap(), [Index(15)]);
     }
 }
