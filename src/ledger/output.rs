@@ -9,8 +9,8 @@ use tempfile::{Builder, NamedTempFile};
 use super::companions::OldCompanions;
 use crate::evidence::reserved::{DRAFT_PREFIX, open_unreserved};
 
-/// A file that gets its name when it is complete. Until then it has none, so a run that is killed leaves nothing behind.
-/// Only a kill during [`OutputFile::finish`] can leave a hidden copy, whose name ends with `.partial`.
+/// A file that gets its name when it is complete. Until then it has none, so a run that is killed leaves nothing
+/// behind. Only a kill during [`OutputFile::finish`] can leave a hidden copy, whose name ends with `.partial`.
 #[derive(Debug)]
 pub struct OutputFile {
     /// The content, in a temporary file without a name.
@@ -88,7 +88,13 @@ impl OutputFile {
         // A new file must not replace one that another program has created since.
         let is_new = self.replaced_bytes.is_none();
         let done = if is_new { draft.persist_noclobber(&self.path) } else { draft.persist(&self.path) };
-        done.map(drop).map_err(|e| e.error)
+        done.map_err(|e| e.error)?;
+        // The name survives a power failure only once its folder is synced. Some systems cannot do that, and the file
+        // has its name all the same.
+        if let Some(folder) = self.path.parent() {
+            let _ = File::open(folder).and_then(|folder| folder.sync_all());
+        }
+        Ok(())
     }
 }
 

@@ -1,7 +1,7 @@
 //! Handles the transactions and the settings of a ledger's SQLite file.
 //!
-//! A writer is always inside a transaction, and keeps a savepoint in it. The savepoint marks the end of the work that is
-//! complete, so a recorder can drop unfinished work without losing what it has not flushed yet.
+//! A writer is always inside a transaction, and keeps a savepoint in it. The savepoint marks the end of the work that
+//! is complete, so a recorder can drop unfinished work without losing what it has not flushed yet.
 
 use std::path::Path;
 
@@ -62,7 +62,8 @@ pub(crate) fn begin_reading(conn: &Connection) -> Result<()> {
 
 /// Begins the first transaction of a writer on an existing file.
 pub(crate) fn begin_writing(conn: &Connection) -> Result<()> {
-    conn.execute_batch("PRAGMA synchronous = NORMAL; PRAGMA cache_size = -32000; BEGIN IMMEDIATE")
+    // With a rollback journal, anything less than FULL can damage the file in a power failure.
+    conn.execute_batch("PRAGMA synchronous = FULL; PRAGMA cache_size = -32000; BEGIN IMMEDIATE")
 }
 
 /// Begins a recorder's next transaction.
@@ -107,6 +108,8 @@ pub(crate) fn use_write_ahead_log(conn: &Connection) -> Result<()> {
     if conn.pragma_query_value(None, "journal_mode", |row| row.get::<_, String>(0))? != "wal" {
         conn.pragma_update(None, "journal_mode", "wal")?;
     }
+    // A power failure can now lose the last commits, but cannot damage the file.
+    conn.pragma_update(None, "synchronous", "normal")?;
     conn.pragma_update(None, "journal_size_limit", 32 << 20)?;
     // For the savepoint, SQLite would otherwise copy each page that changes to a temporary file.
     conn.pragma_update(None, "temp_store", "memory")
@@ -114,6 +117,7 @@ pub(crate) fn use_write_ahead_log(conn: &Connection) -> Result<()> {
 
 /// Moves the write-ahead log into the database, and deletes its file.
 pub(crate) fn remove_write_ahead_log(conn: &Connection) -> Result<()> {
+    conn.pragma_update(None, "synchronous", "full")?;
     conn.pragma_update(None, "journal_mode", "delete")
 }
 
