@@ -69,18 +69,16 @@ pub(super) fn exists(path: &Path) -> Result<bool, LedgerProblem> {
     Ok(true)
 }
 
-/// Opens a ledger and begins the transaction of a run. While it lasts, SQLite keeps a journal beside the file. After
-/// a killed run, the next program that opens the ledger restores it from there.
-pub(super) fn open(path: &Path) -> Result<Connection, LedgerProblem> {
-    let conn = begin_writing(path)?;
-    if is_small(&conn)? {
-        check_integrity(&conn)?;
+/// Checks a ledger that is about to get new rows, and takes it over if it was an export.
+pub(super) fn check_kept(conn: &Connection) -> Result<(), LedgerProblem> {
+    if is_small(conn)? {
+        check_integrity(conn)?;
     }
-    export::adopt(&conn)?;
-    Ok(conn)
+    export::adopt(conn)
 }
 
-/// Opens a ledger and begins a transaction, without checking the file for damage.
+/// Opens a ledger and begins the transaction of a run. While it lasts, SQLite keeps a journal beside the file. After
+/// a killed run, the next program that opens the ledger restores it from there.
 pub(super) fn begin_writing(path: &Path) -> Result<Connection, LedgerProblem> {
     let conn = connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
     conn.busy_timeout(SHORT_WAIT)?;

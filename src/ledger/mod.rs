@@ -32,6 +32,7 @@ mod store;
 mod summary;
 mod triggers;
 mod unrecorded;
+mod write_claim;
 mod writer;
 
 use std::io;
@@ -40,6 +41,7 @@ use std::time::Duration;
 
 use rusqlite::Connection;
 
+use self::write_claim::WriteClaim;
 use companions::{LedgerFiles, OldCompanions};
 use file::NewLedger;
 use lock::RecorderLock;
@@ -88,6 +90,8 @@ pub(crate) enum Durability {
 #[derive(Debug)]
 pub struct Ledger {
     conn: Connection,
+    /// This must be dropped after the connection, and before the recorder's lock.
+    claim: Option<WriteClaim>,
     path: PathBuf,
     new: Option<NewLedger>,
     /// This is set for a new ledger until its first commit, which gives the file its name.
@@ -121,10 +125,14 @@ impl Ledger {
         let files = Some(LedgerFiles::reserve(path));
         let mut lock = if is_recording { Some(RecorderLock::take(path)?) } else { RecorderLock::take_existing(path)? };
         let page_bytes = if is_recording { RECORDER_PAGE_BYTES } else { PAGE_BYTES };
+        let mut claim = None;
         let (conn, new) = if is_new {
             NewLedger::create(path, page_bytes).map(|(conn, new)| (conn, Some(new)))?
         } else {
-            (file::open(path)?, None)
+            let conn = file::begin_writing(path)?;
+            claim = Some(WriteClaim::take(path)?);
+            file::check_kept(&conn)?;
+            (conn, None)
         };
         if lock.is_none() {
             // A recorder can have started while this run waited for the file.
@@ -137,6 +145,7 @@ impl Ledger {
         store::database::set_savepoint(&conn)?;
         Ok(Ledger {
             conn,
+            claim,
             path: path.to_owned(),
             new,
             is_migrating,
@@ -161,6 +170,7 @@ impl Ledger {
     fn around(conn: Connection, name: &str) -> Self {
         Ledger {
             conn,
+            claim: None,
             path: name.into(),
             new: None,
             is_migrating: false,
@@ -183,6 +193,12 @@ impl Ledger {
             self.has_unflushed = true;
             return Ok(());
         }
+        if !self.is_recording
+            && let Some(claim) = &self.claim
+        {
+            // A writer that waits under the same name gets the file with this commit, and must not find it claimed.
+            claim.release();
+        }
         store::database::commit(&self.conn).map_err(|error| match error.into() {
             LedgerProblem::Busy if !self.is_recording => error::blocked_by_reader(),
             other => other,
@@ -199,7 +215,9 @@ impl Ledger {
     /// Lets a recorder go on after a commit. `was_new` is true if that commit has given the file its name.
     fn begin_next_transaction(&mut self, was_new: bool) -> Result<(), LedgerProblem> {
         if was_new {
-            self.conn = file::open(&self.path)?;
+            self.conn = file::begin_writing(&self.path)?;
+            self.claim = Some(WriteClaim::take(&self.path)?);
+            file::check_kept(&self.conn)?;
             store::database::commit(&self.conn)?;
         }
         // This waits for the first commit, because a log that is refused must leave the file as it was.
