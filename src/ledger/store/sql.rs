@@ -5,7 +5,7 @@ use std::ops::{ControlFlow, RangeInclusive};
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use rusqlite::types::{FromSql, Null, ToSqlOutput, Type};
+use rusqlite::types::{FromSql, FromSqlResult, Null, ToSqlOutput, Type, ValueRef};
 use rusqlite::{Connection, OptionalExtension, Params, Result, Row, RowIndex, ToSql};
 use serde::de::DeserializeOwned;
 
@@ -43,7 +43,7 @@ pub(crate) trait CachedQueries {
 
     /// Returns the first column of the first row as an index.
     fn find_index(&self, sql: &str, values: impl Params) -> Result<Option<Index>> {
-        Ok(self.value(sql, values)?.map(index))
+        Ok(self.first_row(sql, values, |row| row.optional_index_at(0))?.flatten())
     }
 
     /// Returns the first column of every row as an index.
@@ -150,11 +150,11 @@ pub(super) trait ReadColumns {
 
 impl ReadColumns for Row<'_> {
     fn index_at(&self, column: impl RowIndex) -> Result<Index> {
-        self.get(column).map(index)
+        self.get(column).map(|StoredIndex(index)| index)
     }
 
     fn optional_index_at(&self, column: impl RowIndex) -> Result<Option<Index>> {
-        Ok(self.get::<_, Option<i64>>(column)?.map(index))
+        Ok(self.get::<_, Option<_>>(column)?.map(|StoredIndex(index)| index))
     }
 
     fn term_at(&self, column: impl RowIndex) -> Result<Term> {
@@ -285,8 +285,17 @@ pub(super) fn signed(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
 
-fn index(stored: i64) -> Index {
-    Index(u64::try_from(stored).unwrap_or_default())
+struct StoredIndex(Index);
+
+impl FromSql for StoredIndex {
+    fn column_result(value: ValueRef<'_>) -> FromSqlResult<Self> {
+        let number = match value {
+            // If a view adds one to the largest integer, SQLite goes on with a real number.
+            ValueRef::Real(number) if number >= i64::MAX as f64 => i64::MAX,
+            value => value.as_i64()?,
+        };
+        Ok(StoredIndex(Index(u64::try_from(number).unwrap_or_default())))
+    }
 }
 
 /// Times always have nine decimals, so that they sort as text.

@@ -10,6 +10,7 @@ use raftscope::ledger::{Ledger, LedgerProblem, SCHEMA_VERSION};
 use rusqlite::Connection;
 use tempfile::tempdir;
 
+use super::queries::rows;
 use crate::support::commands::{fixture, run_to};
 
 /// Unpacks a ledger that an earlier release wrote.
@@ -182,6 +183,48 @@ fn a_recorder_begins_a_sound_ledger_beside_the_files_of_a_removed_one() {
     writer.finish(&State::new(true), &mut Audited::default()).unwrap();
     Ledger::open(&path).unwrap();
     assert_eq!(names(dir.path()), ["ledger.db", "ledger.db-shm.old", "ledger.db-wal.old"]);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_second_name_cannot_be_written_while_a_recorder_runs() {
+    let dir = tempdir().unwrap();
+    let path = dir.path().join("ledger.db");
+    let link = dir.path().join("link.db");
+    let writer = Ledger::open_to_record(&path).unwrap().writer("2.0.5".into(), MessageTypes::new()).unwrap();
+    let (recorder, _) = writer.finish(&State::new(true), &mut Audited::default()).unwrap();
+    fs::hard_link(&path, &link).unwrap();
+    let audit = ["audit", "--db", link.to_str().unwrap(), &fixture("oracles/real-2.0.5/s1"), "--exit-zero"];
+    assert!(run_to(2, &audit).stderr.contains("another name"));
+    drop(recorder);
+    run_to(0, &audit);
+}
+
+#[test]
+fn a_single_run_syncs_in_full_and_a_recorder_only_as_its_write_ahead_log_needs() {
+    let dir = tempdir().unwrap();
+    let path = dir.path().join("ledger.db");
+    create(&path);
+    let synchronous = |ledger: &Ledger| rows(ledger.connection(), "PRAGMA synchronous");
+    assert_eq!(synchronous(&Ledger::open(&path).unwrap()), "2\n");
+    let writer = Ledger::open_to_record(&path).unwrap().writer("2.0.5".into(), MessageTypes::new()).unwrap();
+    assert_eq!(synchronous(&writer.finish(&State::new(true), &mut Audited::default()).unwrap().0), "1\n");
+}
+
+#[test]
+fn a_ledger_with_the_largest_index_can_be_read() {
+    let dir = tempdir().unwrap();
+    let entry = |index: i64, id: &str| {
+        let job = serde_json::json!({"Namespace": "default", "ID": id, "Type": "batch"});
+        serde_json::json!({"Index": index, "Term": 2, "CommandType": "JobRegisterRequestType", "Body": {"Job": job}})
+    };
+    let [log, db] = ["log.ndjson", "ledger.db"].map(|name| dir.path().join(name).to_str().unwrap().to_owned());
+    fs::write(&log, format!("{}\n{}\n", entry(1, "first"), entry(i64::MAX, "last"))).unwrap();
+    run_to(3, &["audit", "--rules", "1.0.4", "--db", &db, &log]);
+    for command in ["audit", "history", "doctor", "timeline"] {
+        run_to(3, &[command, &db]);
+    }
+    assert_eq!(run_to(3, &["info", "--json", &db]).json()["count_gaps"][1]["last_index"], i64::MAX);
 }
 
 #[test]
