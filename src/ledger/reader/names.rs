@@ -13,7 +13,8 @@ use crate::query::history::subject::JobLookup;
 use crate::types::JobKey;
 
 impl LedgerFile {
-    /// Returns enough events to look `text` up with [`Haystack::Ledger`](crate::query::history::subject::Haystack::Ledger).
+    /// Returns enough events to look `text` up with
+    /// [`Haystack::Ledger`](crate::query::history::subject::Haystack::Ledger).
     pub fn haystack(&self, text: &str, namespace: Option<&str>) -> Result<Vec<Event>, LedgerError> {
         let mut search = Search::new(text, namespace);
         let mut events: Vec<_> = self.acts_where(&mut |act| search.learns_from(act))?.iter().map(Event::from).collect();
@@ -96,6 +97,7 @@ impl LedgerFile {
 
     fn search<'t>(&self, text: &'t str, namespace: Option<&'t str>) -> Result<Search<'t>, LedgerError> {
         let mut search = Search::new(text, namespace);
+        search.is_ledger = true;
         // A token or a node need not have any act.
         for owner in &self.query(store::token::owners)? {
             search.token(&owner.accessor, &owner.name);

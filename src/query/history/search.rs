@@ -44,6 +44,7 @@ pub(crate) struct Search<'t> {
     names: BTreeSet<String>,
     /// True if the evidence has no entries, only a state.
     is_backup: bool,
+    pub is_ledger: bool,
     /// The log that was searched. The user may not know which it is, because PATH has a default.
     path: Option<String>,
     coverage: Option<StateCoverage>,
@@ -61,6 +62,7 @@ impl<'t> Search<'t> {
             is_for_sender: false,
             names: BTreeSet::new(),
             is_backup: false,
+            is_ledger: false,
             path: None,
             coverage: None,
             roster: JobRoster::default(),
@@ -79,6 +81,7 @@ impl<'t> Search<'t> {
         match haystack {
             Haystack::Log(replay) => self.log(replay)?,
             Haystack::Ledger(events) => {
+                self.is_ledger = true;
                 for event in events {
                     self.act(&Act::of_event(event.clone()));
                 }
@@ -376,8 +379,13 @@ impl<'t> Search<'t> {
                     let complaint = format!("nothing has the name or ID `{text}`{hint}");
                     return Err(of_unknown_name(complaint, &self.likely_tables(), coverage));
                 }
-                let (evidence, limit) =
-                    if self.is_backup { ("this backup", BACKUP_LACKS_THE_PAST) } else { ("this log", "") };
+                let (evidence, limit) = if self.is_backup {
+                    ("this backup", BACKUP_LACKS_THE_PAST)
+                } else if self.is_ledger {
+                    ("this ledger", "")
+                } else {
+                    ("this log", "")
+                };
                 let searched = self.namespace.map_or(evidence.to_owned(), |namespace| format!("namespace {namespace}"));
                 let path = self.path.as_ref().map(|path| format!("{path}: ")).unwrap_or_default();
                 Err(Error::Usage(format!("{path}nothing in {searched} has the name or ID `{text}`{limit}{hint}")))
