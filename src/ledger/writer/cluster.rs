@@ -1,4 +1,5 @@
-//! Decides whether a log is of the ledger's cluster. The proof can come at any entry, so the decision waits for the commit.
+//! Decides whether a log is of the ledger's cluster. The proof can come at any entry, so the decision waits for the
+//! commit.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -65,8 +66,8 @@ impl ClusterProof {
         self.doubted_entry.get_or_insert(entry);
     }
 
-    /// Refuses a log whose entry has other bytes, unless its state has an ID that the ledger knows. Different clusters can
-    /// have the same first entries, but not the same ID. If either ID is missing so far, the decision waits for the
+    /// Refuses a log whose entry has other bytes, unless its state has an ID that the ledger knows. Different clusters
+    /// can have the same first entries, but not the same ID. If either ID is missing so far, the decision waits for the
     /// commit.
     pub fn check_variant(&mut self, run: &Run<'_>, state: &State, entry: Index) -> Written {
         let Some(id) = state.cluster_id() else { return Ok(()) };
@@ -104,7 +105,8 @@ impl ClusterProof {
         {
             return self.refuse_entry(run, entry);
         }
-        let Some(last) = run.ranges.ledger_last else { return Ok(()) };
+        // A refusal describes the file, in which nothing that this run has removed is gone.
+        let Some(last) = run.ranges.ledger_last_at_start else { return Ok(()) };
         if self.holds() || !run.has_changes() {
             return Ok(());
         }
@@ -122,8 +124,8 @@ impl ClusterProof {
         }
     }
 
-    /// Saves the log's IDs. One that the log has after the ledger's end becomes the current ID, and any other is kept as
-    /// an earlier one.
+    /// Saves the log's IDs. One that the log has after the ledger's end becomes the current ID, and any other is kept
+    /// as an earlier one.
     pub fn save_ids(&mut self, run: &Run<'_>) -> Sqlite<()> {
         let conn = run.conn();
         for (position, ClusterId { id, last }) in self.ids.iter().enumerate().skip(self.saved_ids) {

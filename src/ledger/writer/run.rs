@@ -57,6 +57,8 @@ impl LogCopy<'_> {
 #[derive(Default)]
 pub(super) struct RunRanges {
     /// The last entry or snapshot that the ledger had before this run. It is `None` for a new ledger.
+    pub ledger_last_at_start: Option<Index>,
+    /// This is the same index, until the run removes the ledger's last entries. It is then the last one that is left.
     pub ledger_last: Option<Index>,
     /// True once the replay has come to a state of the current history.
     pub has_base: bool,
@@ -113,7 +115,7 @@ impl Run<'_> {
             ledger,
             copy: LogCopy { types, ..LogCopy::default() },
             rules,
-            ranges: RunRanges { ledger_last: last, ..RunRanges::default() },
+            ranges: RunRanges { ledger_last_at_start: last, ledger_last: last, ..RunRanges::default() },
             removed: RemovedEntries::default(),
             details: EntryDetails::default(),
             has_committed: false,
