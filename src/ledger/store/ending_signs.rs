@@ -1,18 +1,26 @@
 //! Searches the ledger for the evidence that ends a problem, such as a later run that succeeded.
 //!
+//! Where a run has replayed the entries, the table `health` has that evidence. Elsewhere, only the acts can show it.
+//!
 //! In each query, `?1` is the entry after which to search, and `?2` and `?3` are the namespace and the ID of the job.
 
 use std::sync::LazyLock;
 
 use rusqlite::{Connection, Result};
 
+use super::NEVER;
 use super::snapshot::BEGINS_REPLAY;
 use super::sql::{CachedQueries, ReadColumns, values};
-use super::{NEVER, states};
+use super::states::{self, IS_REPLAYED};
 use crate::doctor::{EndingSign, Problem};
 use crate::types::Index;
 
-/// The reasons for an idle job that prove a stop. A job that is merely gone may have been collected while it had failed.
+/// This selects the later acts of the job and of its runs, each with its entry.
+const ACTS_OF_JOB: &str =
+    "event JOIN entry USING (idx) WHERE job = ?3 AND idx > ?1 AND namespace = ?2 AND object_kind = 'job'";
+
+/// The reasons for an idle job that prove a stop. A job that is merely gone may have been collected while it had
+/// failed.
 const STOP_REASONS: &str =
     "'stopped', 'purged', 'scaled_to_zero', 'group_scaled_to_zero', 'registered_with_zero', 'has_zero'";
 
@@ -39,6 +47,9 @@ static JOB_STOPPED: LazyLock<String> = LazyLock::new(|| {
             SELECT min(idx) AS idx FROM health
              WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3 AND condition = 'idle'
                AND facts ->> '$.idle.reason' IN ({STOP_REASONS})
+             UNION ALL
+             SELECT min(idx) FROM {ACTS_OF_JOB} AND NOT {IS_REPLAYED}
+                AND verb IN ('stopped', 'purged') AND object IS NULL
              UNION ALL
             SELECT min(idx) FROM snapshot
               WHERE idx > ?1 AND {BEGINS_REPLAY} AND NOT EXISTS (
@@ -69,14 +80,24 @@ const VERSION_ACCEPTED: &str = "
      WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3 AND condition = 'working'
        AND (facts ->> '$.working.is_resubmitted' OR idx >= ?4 AND facts ->> '$.working.rollback' IS NULL)";
 
-/// Finds the success that follows `?5` others. A run that is older than the failed run `?4` does not count.
-const RUNS_SUCCEEDED: &str = "
-    WITH run (job, launch) AS MATERIALIZED (
-        SELECT job, min(idx) FROM job_row WHERE namespace = ?2 AND parent = ?3 GROUP BY job)
-    SELECT min(idx) FROM health JOIN run ON object = job
-     WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND condition = 'succeeded'
-       AND facts ->> '$.ended.at.index' > ?1 AND launch >= coalesce((SELECT launch FROM run WHERE job = ?4), 0)
-     GROUP BY object ORDER BY 1 LIMIT 1 OFFSET ?5";
+/// Finds the success that follows `?5` others. A run that is older than the failed run `?4` does not count. A run that
+/// has no row of its own began after the last state before it, so it is newer.
+static RUNS_SUCCEEDED: LazyLock<String> = LazyLock::new(|| {
+    format!(
+        "WITH run (job, launch) AS MATERIALIZED (
+             SELECT job, min(idx) FROM job_row WHERE namespace = ?2 AND parent = ?3 GROUP BY job
+         ), success (job, idx) AS (
+             SELECT object, idx FROM health
+              WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND object IN (SELECT job FROM run)
+                AND condition = 'succeeded' AND facts ->> '$.ended.at.index' > ?1
+             UNION ALL
+             SELECT object, idx FROM {ACTS_OF_JOB} AND NOT {IS_REPLAYED}
+                AND verb = 'run_ended' AND facts ->> '$.details.ending' = 'succeeded' AND object NOT NULL)
+         SELECT min(idx) FROM success LEFT JOIN run USING (job)
+          WHERE coalesce(launch, idx) >= coalesce((SELECT launch FROM run WHERE job = ?4), 0)
+          GROUP BY job ORDER BY 1 LIMIT 1 OFFSET ?5"
+    )
+});
 
 /// Finds each change of the servers, with the sum of the changes in voters so far. A new server gets its vote in an
 /// entry that adds no address. Before Nomad 1.3, whose entries have no times, it had the vote at once.
@@ -107,7 +128,7 @@ pub(crate) fn find(conn: &Connection, sign: EndingSign, problem: &Problem, after
         }
         EndingSign::RunsSucceeded(count) => {
             let failed_run = problem.evidence.jobs.first();
-            conn.find_index(RUNS_SUCCEEDED, values![after, namespace, job, failed_run, count.saturating_sub(1)])
+            conn.find_index(&RUNS_SUCCEEDED, values![after, namespace, job, failed_run, count.saturating_sub(1)])
         }
         EndingSign::VotersRestored => {
             let changes = conn.rows(VOTER_CHANGES, values![after], |row| Ok((row.index_at(0)?, row.get(1)?)))?;
@@ -116,7 +137,8 @@ pub(crate) fn find(conn: &Connection, sign: EndingSign, problem: &Problem, after
     }
 }
 
-/// Returns the first entry between `after` and `before` that removed the problem's job, or the first snapshot without it.
+/// Returns the first entry between `after` and `before` that removed the problem's job, or the first snapshot without
+/// it.
 pub(crate) fn job_gone(conn: &Connection, problem: &Problem, after: Index, before: Index) -> Result<Option<Index>> {
     let sql = format!(
         "SELECT min(idx) FROM (
