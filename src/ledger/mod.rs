@@ -69,7 +69,7 @@ pub use summary::LedgerSummary;
 pub use writer::LedgerWriter;
 
 /// The version of the schema, kept in `PRAGMA user_version`.
-pub const SCHEMA_VERSION: i64 = 16;
+pub const SCHEMA_VERSION: i64 = 17;
 
 /// Large pages are faster for a run that writes everything at once.
 const PAGE_BYTES: i64 = 16384;

@@ -46,8 +46,11 @@ const WITH_COUNT_GAPS: i64 = 15;
 /// The first schema that stores the children of a negative count with its finding.
 const WITH_CHILDREN: i64 = 16;
 
+/// The first schema with the path of each copy, and whose view `v_first_negative` reads the findings.
+const WITH_PATHS: i64 = 17;
+
 /// The schemas that can be read and migrated.
-pub(super) const READABLE: [i64; 11] = [
+pub(super) const READABLE: [i64; 12] = [
     4,
     WITH_EVENTS,
     WITH_ACCESSORS,
@@ -59,6 +62,7 @@ pub(super) const READABLE: [i64; 11] = [
     WITH_NEGATIVES,
     WITH_COUNT_GAPS,
     WITH_CHILDREN,
+    WITH_PATHS,
 ];
 
 /// The tables that only schema 4 has: caches of the replay, and what views now derive.

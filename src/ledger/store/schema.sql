@@ -223,7 +223,8 @@ CREATE TABLE source (
     last_idx INTEGER NOT NULL, -- first_idx - 1 for a snapshot alone
     base_idx INTEGER,          -- the copy had a state for the entries after this one
     kind TEXT NOT NULL,        -- log; restore: indexes that a restore skipped; migrated: an older schema had the entries
-    proven_idx INTEGER         -- the last entry that this copy proves to be committed
+    proven_idx INTEGER,        -- the last entry that this copy proves to be committed
+    path TEXT                  -- where the copy was when it was added; NULL for a pipe, and before schema 17
 );
 
 -- Each name of each ACL token, also after its deletion.
@@ -453,36 +454,11 @@ SELECT namespace, parent, pending, running, dead, idx AS from_idx, until_idx
   FROM count_change
  WHERE pending IS NOT NULL AND (until_idx IS NULL OR until_idx > idx);
 
-CREATE VIEW v_first_negative AS
--- For each parent and counter that ever went below zero, the first time: until_idx is the entry at
--- which it was zero or more again, or gone.
-WITH settled AS (
-    SELECT * FROM count_change WHERE until_idx IS NULL OR until_idx > idx
-), counter AS (
-    SELECT idx, namespace, parent, 'Pending' AS counter, pending AS value FROM settled
-    UNION ALL
-    SELECT idx, namespace, parent, 'Running', running FROM settled
-    UNION ALL
-    SELECT idx, namespace, parent, 'Dead', dead FROM settled
-), first AS (
-    SELECT namespace, parent, counter, value, min(idx) AS idx
-      FROM counter WHERE value < 0 GROUP BY namespace, parent, counter
-)
-SELECT f.namespace, f.parent, f.counter, f.value, f.idx, e.term, e.type AS entry,
-       (SELECT child FROM count_row r WHERE (r.idx, r.namespace, r.parent) = (f.idx, f.namespace, f.parent)
-         GROUP BY child HAVING sum(old_status IS lower(f.counter)) > sum(new_status IS lower(f.counter))
-         ORDER BY max(id) DESC LIMIT 1) AS child,
-       min(c.idx) AS until_idx
-  FROM first f
-  LEFT JOIN entry e ON e.idx = f.idx
-  LEFT JOIN counter c ON c.namespace = f.namespace AND c.parent = f.parent AND c.counter = f.counter
-                     AND c.idx > f.idx AND coalesce(c.value, 0) >= 0
- GROUP BY f.namespace, f.parent, f.counter;
-
 CREATE VIEW v_negative AS
 -- Each time that a parent's counter went below zero, with one row for each child that the entry subtracted from it.
 -- status_before is NULL if the entry created the child, and status_after if it removed the child. counted_as is the
--- status whose counter Nomad lowered. The child is NULL if the entry is unknown.
+-- status whose counter Nomad lowered. The child and the value are NULL if they are unknown. If entry is 'snapshot', the
+-- count may have been negative before idx. until_idx is the first index at which the audit no longer found it negative.
 WITH subtracted AS MATERIALIZED (
     -- If a finding was stored without its children, as before schema 16, they are taken from the moves of its entry.
     SELECT f.id, r.child, lower(f.counter) AS counted_as
@@ -508,6 +484,14 @@ SELECT f.namespace, f.parent, f.counter, f.value, f.idx, f.term,
        json_extract(c.value, '$.status_before'), json_extract(c.value, '$.status_after'), lower(f.counter), f.until_idx
   FROM finding f, json_each(f.children) c
  ORDER BY f.idx, f.namespace, f.parent, f.counter, s.child;
+
+CREATE VIEW v_first_negative AS
+-- For each parent and counter that is known to have gone below zero, the first of its rows in v_negative.
+SELECT namespace, parent, counter, value, idx, term, entry, child, until_idx, status_before, status_after, counted_as
+  FROM (SELECT *, row_number() OVER (PARTITION BY namespace, parent, counter ORDER BY idx, child) AS position
+          FROM v_negative)
+ WHERE position = 1
+ ORDER BY namespace, parent, counter;
 
 CREATE VIEW v_entry_types AS
 -- What the log is made of: one row for each kind of entry.

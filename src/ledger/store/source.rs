@@ -58,13 +58,18 @@ pub(crate) fn proofs(conn: &Connection) -> Result<BTreeMap<Index, Index>> {
     Ok(conn.rows(sql, [], |row| Ok((row.index_at(0)?, row.index_at(1)?)))?.into_iter().collect())
 }
 
-/// Inserts or updates a row, and gives it its ID. An earlier row for the beginning of the same copy is deleted, because
-/// it adds nothing.
-pub(crate) fn save(conn: &Connection, row: &mut SourceRow) -> Result<()> {
-    let upsert = "INSERT INTO source (id, first_idx, last_idx, base_idx, kind, proven_idx)
-                  VALUES (?1, ?2, ?3, ?4, 'log', ?5)
+/// Returns where the copy of a stored row was when it was added.
+pub(crate) fn path_of(conn: &Connection, row: &SourceRow) -> Result<Option<String>> {
+    conn.value("SELECT path FROM source WHERE id = ?", [row.id])
+}
+
+/// Inserts or updates a row for the copy at `path`, and gives it its ID. An earlier row for the beginning of the same
+/// copy is deleted, because it adds nothing.
+pub(crate) fn save(conn: &Connection, row: &mut SourceRow, path: Option<&str>) -> Result<()> {
+    let upsert = "INSERT INTO source (id, first_idx, last_idx, base_idx, kind, proven_idx, path)
+                  VALUES (?1, ?2, ?3, ?4, 'log', ?5, ?6)
                   ON CONFLICT DO UPDATE SET last_idx = ?3, proven_idx = ?5 RETURNING id";
-    row.id = conn.value(upsert, values![row.id, row.first, row.last, row.base, row.proven])?;
+    row.id = conn.value(upsert, values![row.id, row.first, row.last, row.base, row.proven, path])?;
     let delete_covered = "DELETE FROM source WHERE id < ?1 AND first_idx = ?2 AND last_idx <= ?3 AND base_idx IS ?4
                              AND kind = 'log' AND proven_idx <= ?5";
     conn.run(delete_covered, values![row.id, row.first, row.last, row.base, row.proven])

@@ -148,33 +148,48 @@ Expiry::Run(
                 "DELETE FROM name WHERE ?1 > 0 AND object_kind != 'node'
                     AND NOT EXISTS (SELECT 1 FROM event WHERE job = name.object)
                     AND NOT EXISTS (SELECT 1 FROM event WHERE object = name.object)
-                    AND NOT EXISTS (SELECT 1 FROM event WHERE done_by = name.name AND coalesce(accessor, '') = name.object)
+                    AND NOT EXISTS (SELECT 1 FROM event WHERE done_by = name.name
+                                       AND coalesce(accessor, '') = name.object)
                     AND NOT EXISTS (SELECT 1 FROM event_link WHERE object = name.object)
-                    AND NOT EXISTS (SELECT 1 FROM undone_event WHERE name.object IN (job, object, accessor))"),
-// A job that runs quietly has no act left. This also restores the names that earlier releases have removed.
-Expiry::Run(
+                    AND NOT EXISTS (SELECT 1 FROM undone_event WHERE name.object IN (job, object, accessor))",
+            ),
+            // A job that runs quietly has no act left. This also restores the names that earlier releases have removed.
+            Expiry::Run(
                 "INSERT OR IGNORE INTO name SELECT 'job', namespace, job, '' FROM job_row
                   WHERE idx IN (SELECT idx FROM snapshot WHERE idx >= ?1) AND status NOT NULL
-                    AND (parent IS NULL OR status != 'dead')"),
-] },
-Table { name: "token", removal: Removal::Run(&["UPDATE token SET until_idx = NULL WHERE until_idx BETWEEN ?1 AND ?2"]),
-retention: &[Expiry::Run("DELETE FROM token WHERE until_idx <= ?1")] },
-Table { name: "unknown_token", removal: Removal::DeleteRows, retention: &[Expiry::DeleteRows] },
-Table { name: "source",
-// A range keeps its part after the removed entries as a new row, and its part before them in the old one.
-removal: Removal::Run(&[
-            "INSERT INTO source (first_idx, last_idx, base_idx, kind, proven_idx)
-             SELECT ?2 + 1, last_idx, base_idx, kind, proven_idx FROM source WHERE first_idx <= ?2 AND last_idx > ?2",
-    "DELETE FROM source WHERE first_idx > ?1 AND first_idx <= ?2",
-    "UPDATE source SET last_idx = ?1 - 1 WHERE first_idx <= ?2 AND last_idx >= ?1",
-]), retention: &[
-Expiry::Run("DELETE FROM source WHERE last_idx < ?1"),
-Expiry::Run("UPDATE source SET first_idx = ?1 + 1 WHERE first_idx <= ?1"),
-] },
-Table { name: "meta", removal: Removal::Run(&["DELETE FROM meta WHERE key GLOB 'disputed_*' AND value BETWEEN ?1 AND ?2"]), retention: &[
-Expiry::Run("DELETE FROM meta WHERE key GLOB 'disputed_*' AND value <= ?1"),
-Expiry::Run("INSERT OR REPLACE INTO meta VALUES ('expired_through', ?1)"),
-] },
+                    AND (parent IS NULL OR status != 'dead')",
+            ),
+        ],
+    },
+    Table {
+        name: "token",
+        removal: Removal::Run(&["UPDATE token SET until_idx = NULL WHERE until_idx BETWEEN ?1 AND ?2"]),
+        retention: &[Expiry::Run("DELETE FROM token WHERE until_idx <= ?1")],
+    },
+    Table { name: "unknown_token", removal: Removal::DeleteRows, retention: &[Expiry::DeleteRows] },
+    Table {
+        name: "source",
+        // A range keeps its part after the removed entries as a new row, and its part before them in the old one.
+        removal: Removal::Run(&[
+            "INSERT INTO source (first_idx, last_idx, base_idx, kind, proven_idx, path)
+             SELECT ?2 + 1, last_idx, base_idx, kind, proven_idx, path FROM source
+              WHERE first_idx <= ?2 AND last_idx > ?2",
+            "DELETE FROM source WHERE first_idx > ?1 AND first_idx <= ?2",
+            "UPDATE source SET last_idx = ?1 - 1 WHERE first_idx <= ?2 AND last_idx >= ?1",
+        ]),
+        retention: &[
+            Expiry::Run("DELETE FROM source WHERE last_idx < ?1"),
+            Expiry::Run("UPDATE source SET first_idx = ?1 + 1 WHERE first_idx <= ?1"),
+        ],
+    },
+    Table {
+        name: "meta",
+        removal: Removal::Run(&["DELETE FROM meta WHERE key GLOB 'disputed_*' AND value BETWEEN ?1 AND ?2"]),
+        retention: &[
+            Expiry::Run("DELETE FROM meta WHERE key GLOB 'disputed_*' AND value <= ?1"),
+            Expiry::Run("INSERT OR REPLACE INTO meta VALUES ('expired_through', ?1)"),
+        ],
+    },
 ];
 
 /// Removes the entries from `first` to `last`, with all that belongs to them.

@@ -1,16 +1,16 @@
 //! Saves what a replay has shown since the last commit, and ends the transaction.
 //!
-//! The rows of entries and snapshots are written during the replay. All else comes in one [`Commit`], because only at its
-//! end does a run know which of the ledger's rows it replaces. [`LedgerWriter::commit`] has the order of the steps.
+//! The rows of entries and snapshots are written during the replay. All else comes in one [`Commit`], because only at
+//! its end does a run know which of the ledger's rows it replaces. [`LedgerWriter::commit`] has the order of the steps.
 
 use std::mem::take;
 use std::time::{Duration, Instant};
 
 use rusqlite::Result as Sqlite;
 
-use super::Written;
 use super::rules::RulesFit;
 use super::run::Run;
+use super::{Written, later_copies};
 use crate::audit::Audited;
 use crate::audit::fault::negative::NegativeChildren;
 use crate::cluster::acts::Act;
@@ -116,7 +116,7 @@ impl LedgerWriter<'_> {
             }
             problems.extend(result.healed_counts.iter().chain(writer.findings.open_problems()).cloned());
             // A gap can end a problem, and the gaps follow from the sources.
-            writer.sources.save(writer.run.conn())?;
+            writer.sources.save(&writer.run)?;
             let forecast = |quiet| doctor.problems_after(quiet, state, DescriptionSource::Revisions);
             writer.problems.write(&writer.run, problems, &forecast)?;
             // A checkpoint is valid only together with the problems of the same entry.
@@ -128,8 +128,8 @@ impl LedgerWriter<'_> {
         })
     }
 
-    /// Ends a run that has followed a log, if the last commit has all its entries. It flushes that commit, and first adds
-    /// the checkpoint of a `doctor`.
+    /// Ends a run that has followed a log, if the last commit has all its entries. It flushes that commit, and first
+    /// adds the checkpoint of a `doctor`.
     pub(crate) fn commit_end(&mut self, state: &State, doctor: Option<&mut Doctor<'_>>) -> Result<(), LedgerError> {
         let has_problems = self.problems.saved_through() == Some(self.run.ranges.end);
         if self.error.is_some() || self.run.has_changes() || !has_problems {
@@ -144,7 +144,8 @@ impl LedgerWriter<'_> {
     }
 
     /// Saves what an audit of the same replay found, adds to it what only the ledger knows, and ends the transaction.
-    /// `state` is where the replay ended. Also returns the first and last entry that the log has replaced since the last run.
+    /// `state` is where the replay ended. Also returns the first and last entry that the log has replaced since the
+    /// last run.
     pub fn finish(mut self, state: &State, audited: &mut Audited) -> Result<(Ledger, IndexSpan), LedgerError> {
         let overwritten = self.unless_failed(|writer| {
             writer.write_waiting(None)?;
@@ -239,7 +240,8 @@ impl LedgerWriter<'_> {
             .remove_from_unreported(self.run.conn())
     }
 
-    /// Saves the doctor's memory, if the ledger has this run's problems at the same entry. Returns the time that it took.
+    /// Saves the doctor's memory, if the ledger has this run's problems at the same entry. Returns the time that it
+    /// took.
     fn write_checkpoint(&self, doctor: &mut Doctor<'_>, state: &State) -> Sqlite<Option<Duration>> {
         let index = self.run.ranges.end;
         if self.problems.saved_through().is_none() || doctor.now().index != index {
@@ -278,7 +280,10 @@ impl LedgerWriter<'_> {
         }
         take(&mut self.run.removed).report(&mut notes);
         if may_change_gaps {
-            self.upkeep.report_gaps(self.run.conn(), notes)?;
+            self.upkeep.report_gaps(self.run.conn(), &mut notes)?;
+        }
+        if is_first_commit {
+            later_copies::report(&self.run, notes)?;
         }
         Ok(())
     }
@@ -290,7 +295,7 @@ impl LedgerWriter<'_> {
         self.disagreement.save(run)?;
         self.upkeep.indexes.build(run.conn())?;
         self.specs.finish(run)?;
-        self.sources.save(run.conn())?;
+        self.sources.save(run)?;
         self.states.join_later_rows(run)?;
         if let Some(pruner) = &mut self.upkeep.pruner {
             pruner.prune(run.conn())?;

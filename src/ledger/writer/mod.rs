@@ -4,13 +4,15 @@
 //! what the ledger has + what this copy has → a plan of ranges → one writer for each kind of row
 //! ```
 //!
-//! A *run* is one replay of one *copy* of the log, which can be newer or older than the ledger, or lie in one of its gaps.
+//! A *run* is one replay of one *copy* of the log, which can be newer or older than the ledger, or lie in one of its
+//! gaps.
 //!
 //! 1. `plan.rs` says for each range whether the run keeps, adds or replaces the ledger's rows.
 //! 2. `replay.rs` goes from entry to entry. It compares each with the ledger's (`entries.rs`, `effect.rs`), lets
 //!    `decision.rs` decide, and writes the entry with its counts. `run.rs` records the ranges that were written.
 //! 3. `commit.rs` saves the rest, and ends the transaction. Problems and restarts replace the ledger's only within the
-//!    run's ranges, and are joined to the ledger's at both ends. Faults and reconstructed counts are merged fact by fact.
+//!    run's ranges, and are joined to the ledger's at both ends. Faults and reconstructed counts are merged fact by
+//!    fact.
 
 mod authority;
 mod checkpoints;
@@ -24,6 +26,7 @@ mod effect;
 mod entries;
 mod events;
 mod faults;
+mod later_copies;
 mod names;
 mod plan;
 mod problems;
@@ -76,7 +79,8 @@ use crate::types::Index;
 
 pub(crate) use self::commit::{Commit, FoundFaults, FoundStretches, Observations};
 
-/// Writes what a replay shows and the ledger lacks, or knows less well. [`LedgerWriter::finish`] returns the first error.
+/// Writes what a replay shows and the ledger lacks, or knows less well. [`LedgerWriter::finish`] returns the first
+/// error.
 pub struct LedgerWriter<'b> {
     run: Run<'b>,
     /// This collects the proof that the log is of the ledger's cluster.
@@ -162,8 +166,8 @@ impl Ledger {
 }
 
 impl<'b> LedgerWriter<'b> {
-    /// Also keeps each submitted specification. `bodies` are those of the log. From now on only the file's owner can read
-    /// it, since specifications hold secrets.
+    /// Also keeps each submitted specification. `bodies` are those of the log. From now on only the file's owner can
+    /// read it, since specifications hold secrets.
     pub fn keep_specs(&mut self, bodies: &'b dyn Bodies) {
         self.run.copy.bodies = Some(bodies);
         self.specs.is_enabled = true;
@@ -258,7 +262,8 @@ impl<'b> LedgerWriter<'b> {
         Ok(checkpoint.map(|chosen| chosen.at))
     }
 
-    /// Returns the checkpoint of the entry that the replay has come to, unless the run already knows more than the ledger.
+    /// Returns the checkpoint of the entry that the replay has come to, unless the run already knows more than the
+    /// ledger.
     pub(crate) fn read_checkpoint(&self, at: Index) -> Option<String> {
         if self.problems.replaced_after(&self.run).is_some() {
             return None;

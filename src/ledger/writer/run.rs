@@ -1,7 +1,8 @@
-//! A *run* merges one copy of the log into the ledger. This file has what all writers know of it, which is that copy and
-//! the ranges that it has written so far.
+//! A *run* merges one copy of the log into the ledger. This file has what all writers know of it, which is that copy
+//! and the ranges that it has written so far.
 
 use std::ops::RangeInclusive;
+use std::path::Path;
 use std::sync::Arc;
 
 use rusqlite::{Connection, Result as Sqlite};
@@ -45,13 +46,22 @@ pub(super) struct LogCopy<'b> {
     pub is_damaged: bool,
     /// True if the log was printed as JSON, and so has other bytes than its server wrote.
     pub is_json: bool,
+    /// The absolute path under which the copy can be added again. A pipe has none.
+    pub path: Option<String>,
 }
 
 impl LogCopy<'_> {
     pub fn set_evidence(&mut self, evidence: &Arc<Evidence>) {
         self.is_json = evidence.log.facts().json.is_some();
+        self.path = path_on_disk(Path::new(&evidence.window.path));
         self.evidence = Some(evidence.clone());
     }
+}
+
+/// The path of a log in an archive goes on inside that archive, so this returns the archive's own.
+fn path_on_disk(log: &Path) -> Option<String> {
+    let path = if log.is_dir() { log } else { log.ancestors().find(|path| path.is_file())? };
+    Some(std::path::absolute(path).ok()?.display().to_string())
 }
 
 #[derive(Default)]

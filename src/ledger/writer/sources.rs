@@ -3,7 +3,7 @@
 
 use std::ops::RangeInclusive;
 
-use rusqlite::{Connection, Result as Sqlite};
+use rusqlite::Result as Sqlite;
 
 use super::plan::{CopyRange, CopyRank, RangeActions, RangePlan, StoredRanges, StoredSource};
 use super::run::Run;
@@ -123,14 +123,15 @@ impl SourceWriter {
         self.sources.iter().rfind(|source| source.row.first <= index).map(|source| source.row.last.min(index))
     }
 
-    pub fn save(&mut self, conn: &Connection) -> Sqlite<()> {
+    pub fn save(&mut self, run: &Run<'_>) -> Sqlite<()> {
+        let conn = run.conn();
         // A later snapshot can prove a stored source to which this copy adds no entry.
         let ended = self.sources.iter().rev().skip(1);
         for source in ended.filter(|source| !source.is_dirty && source.row.id.is_none()) {
             store::source::raise_proof(conn, &source.row)?;
         }
         for source in self.sources.iter_mut().filter(|source| source.is_dirty) {
-            store::source::save(conn, &mut source.row)?;
+            store::source::save(conn, &mut source.row, run.copy.path.as_deref())?;
             source.is_dirty = false;
         }
         Ok(())

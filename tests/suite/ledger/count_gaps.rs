@@ -51,7 +51,7 @@ fn an_unknown_entry_before_the_range_makes_a_history_incomplete() {
 }
 
 /// Gives a released ledger this many gaps after its end. Each is followed by two entries without a state, a snapshot,
-/// and two replayed entries.
+/// and two replayed entries, of which one makes a count negative.
 fn add_gaps(db: &str, gaps: usize) {
     let sql = format!(
         "CREATE TEMP TABLE copy AS
@@ -64,7 +64,14 @@ fn add_gaps(db: &str, gaps: usize) {
          INSERT INTO count_row (idx, namespace, parent, pending, running, dead)
            SELECT first + 1, 'default', 'work', 0, -1, 0 FROM copy;
          INSERT INTO job_row (idx, namespace, job, status, groups, from_snapshot)
-           SELECT first + 1, 'default', 'work', 'running', '{{}}', 1 FROM copy;"
+           SELECT first + 1, 'default', 'work', 'running', '{{}}', 1 FROM copy;
+         INSERT INTO job_row (idx, namespace, job, parent, status, groups, from_snapshot)
+           SELECT first + 2, 'default', 'work/' || first, 'work', 'dead', '{{}}', 0 FROM copy;
+         INSERT INTO count_row (idx, namespace, parent, child, old_status, new_status, pending, running, dead)
+           SELECT first + 2, 'default', 'work', 'work/' || first, 'pending', 'dead', -1, -1, 1 FROM copy;
+         INSERT INTO finding (kind, severity, namespace, parent, counter, value, idx, term, entry, until_idx, lasts)
+           SELECT 'negative', 'error', 'default', 'work', 'Pending', -1, first + 2, 9, 'JobRegisterRequestType',
+                  first + 11, 0 FROM copy;"
     );
     Connection::open(db).unwrap().execute_batch(&sql).unwrap();
 }
@@ -78,20 +85,48 @@ fn each_gap_adds_the_same_number_of_steps_to_a_view() {
         add_gaps(&db, gaps);
         let conn = Connection::open(&db).unwrap();
         let views = rows(&conn, "SELECT name FROM sqlite_schema WHERE type = 'view'");
-        views
-            .lines()
-            .map(|view| {
-                let mut statement = conn.prepare(&format!("SELECT * FROM {view}")).unwrap();
-                for row in statement.query_map([], |_| Ok(())).unwrap() {
-                    row.unwrap();
-                }
-                (view.to_owned(), statement.get_status(StatementStatus::VmStep))
-            })
-            .collect::<Vec<_>>()
+        views.lines().map(|view| (view.to_owned(), steps(&conn, &format!("SELECT * FROM {view}")))).collect::<Vec<_>>()
     };
     for ((view, few), (_, many)) in steps_by_view(200).into_iter().zip(steps_by_view(800)) {
         assert!(many <= few * 9 / 2, "{view} takes {few} steps with 200 gaps, and {many} with 800");
     }
+}
+
+/// Returns the queries on a ledger in the manual, and the one in the README.
+fn queries_of_the_manual() -> Vec<String> {
+    let mut queries = vec!["SELECT * FROM v_first_negative".to_owned()];
+    for page in ["counts", "recorder"] {
+        let text = std::fs::read_to_string(format!("{}/docs/{page}.md", env!("CARGO_MANIFEST_DIR"))).unwrap();
+        let blocks = text.split("```sql\n").skip(1).filter_map(|rest| rest.split("```").next());
+        queries.extend(blocks.filter(|sql| !sql.contains(".parquet")).map(|sql| sql.replace("horizontal_hey", "work")));
+    }
+    queries
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn ten_times_the_gaps_cost_the_queries_of_the_manual_at_most_twelve_times_the_steps() {
+    let queries = queries_of_the_manual();
+    assert!(queries.len() >= 8);
+    let [few, many] = [200, 2000].map(|gaps| {
+        let (dir, db) = released(14, "born-in-a-gap");
+        migrate(&db);
+        add_gaps(&db, gaps);
+        (Connection::open(&db).unwrap(), dir)
+    });
+    for sql in &queries {
+        let [few, many] = [steps(&few.0, sql), steps(&many.0, sql)];
+        println!("{few} and {many} steps: {sql}");
+        assert!(many <= few * 12, "{few} steps with 200 gaps, and {many} with 2,000: {sql}");
+    }
+}
+
+fn steps(conn: &Connection, sql: &str) -> i32 {
+    let mut statement = conn.prepare(sql).unwrap();
+    for row in statement.query_map([], |_| Ok(())).unwrap() {
+        row.unwrap();
+    }
+    statement.get_status(StatementStatus::VmStep)
 }
 
 #[test]

@@ -12,6 +12,7 @@ mod growth;
 mod killed;
 mod large;
 mod migration;
+mod negatives;
 #[cfg(feature = "parquet")]
 mod parquet;
 mod production;

@@ -13,6 +13,7 @@ mod handovers;
 mod merging;
 mod missing_entries;
 mod old_faults;
+mod order_of_copies;
 mod problems;
 mod rebuilds;
 mod restarts;
