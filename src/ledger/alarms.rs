@@ -53,8 +53,8 @@ impl OpenAlarms {
         Ok(store::finding::lasting_subjects(conn, jobs)?.into())
     }
 
-    /// Compares these alarms, which were read before a write, with the ledger's after it. It lists as unreported what has
-    /// opened since and can fail an audit. An alarm that was listed before stays so, unless it has ended.
+    /// Compares these alarms, which were read before a write, with the ledger's after it. It lists as unreported what
+    /// has opened since and can fail an audit. An alarm that was listed before stays so, unless it has ended.
     pub fn list_newer_as_unreported(&self, conn: &Connection, jobs: &JobIds) -> Sqlite<()> {
         use FindingKind::{RestartBelowThreshold, StatusMismatch, SummaryShape};
         let failing_kinds = [FAULT_KIND, RestartBelowThreshold.name(), StatusMismatch.name(), SummaryShape.name()];

@@ -1,5 +1,6 @@
 //! Looks after the *companions* of a ledger, which are the files that SQLite and a recorder keep beside it. This module
-//! reserves them, notices if somebody removes or replaces one, and moves those of a removed ledger out of a new one's way.
+//! reserves them, notices if somebody removes or replaces one, and moves those of a removed ledger out of a new one's
+//! way.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};

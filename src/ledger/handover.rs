@@ -1,8 +1,8 @@
 //! Compares the counts in a run's first state, its *base*, with those in the ledger's last state before it. No run has
 //! replayed the entries between the two.
 //!
-//! The run's findings show where a parent was counted wrong. This file adds where it is known to have been counted right,
-//! which separates a stored fault from a later one. A parent's *error* is its stored count minus the true one.
+//! The run's findings show where a parent was counted wrong. This file adds where it is known to have been counted
+//! right, which separates a stored fault from a later one. A parent's *error* is its stored count minus the true one.
 
 use std::collections::BTreeMap;
 

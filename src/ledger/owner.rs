@@ -52,8 +52,8 @@ pub struct LogOwner {
     pub server: OwnerName,
 }
 
-/// Guesses the cluster and the server from a path, because the evidence of several servers is mostly kept in a folder for
-/// each. It returns `prod` and `s1` for `prod/s1/server/raft`, and for `prod/s1.tar.gz`.
+/// Guesses the cluster and the server from a path, because the evidence of several servers is mostly kept in a folder
+/// for each. It returns `prod` and `s1` for `prod/s1/server/raft`, and for `prod/s1.tar.gz`.
 pub fn hint(path: &Path) -> [Option<OwnerName>; 2] {
     if path == Path::new("-") {
         return [None, None];

@@ -1,5 +1,5 @@
-//! Exports the ledger as Parquet. There is one file for each table and server, so that a folder or a bucket with the files
-//! of many clusters reads as one table.
+//! Exports the ledger as Parquet. There is one file for each table and server, so that a folder or a bucket with the
+//! files of many clusters reads as one table.
 //!
 //! The columns are those of `schema.sql`, after the server's cluster and name. Arrow's arrays are left out: they would
 //! double what has to be compiled, and the rows come from SQLite anyway.
@@ -134,7 +134,8 @@ impl Rows<'_> {
     }
 }
 
-/// `values` has only those that are not NULL. `levels` has a number for each row, which is 1 for a value and 0 for NULL.
+/// `values` has only those that are not NULL. `levels` has a number for each row, which is 1 for a value and 0 for
+/// NULL.
 fn write_column<P: DataType>(
     group: &mut SerializedRowGroupWriter<'_, File>,
     values: &[P::T],

@@ -45,8 +45,8 @@ impl Unrecorded {
         }
     }
 
-    /// Returns a query for the rows of `stored`, which is the table `meta` of an older schema. The query has one more row
-    /// for each thing that this schema did not record.
+    /// Returns a query for the rows of `stored`, which is the table `meta` of an older schema. The query has one more
+    /// row for each thing that this schema did not record.
     pub(super) fn meta_rows(version: i64, stored: &str) -> String {
         let missing = Self::ALL.into_iter().filter(|what| what.is_missing_in(version));
         store::meta::query_with_unrecorded(stored, &missing.map(Self::key).collect::<Vec<_>>())

@@ -1,5 +1,5 @@
-//! Says whose findings count at each index, if the two *sides* differ. One side is the ledger with its stored rows, and the
-//! other is the run that is being merged into it.
+//! Says whose findings count at each index, if the two *sides* differ. One side is the ledger with its stored rows, and
+//! the other is the run that is being merged into it.
 //!
 //! A side that has replayed an index knows all that was wrong there, so its silence proves that nothing else was. Where
 //! nobody has a state, each side knows only what it has reconstructed, and the facts of both count.
@@ -24,7 +24,8 @@ pub(in crate::ledger) struct SideRange {
 pub(in crate::ledger) struct Authority {
     /// The indexes with a state, and the side that decides there. They are in order, and do not overlap.
     pub states: Vec<SideRange>,
-    /// The entries that a side has seen, but that were overwritten or undone, and so are not part of the current history.
+    /// The entries that a side has seen, but that were overwritten or undone, and so are not part of the current
+    /// history.
     pub withdrawn: Vec<SideRange>,
     /// The sides that have read the last entry, in order of preference.
     pub latest: &'static [Side],

@@ -1,8 +1,8 @@
 //! Gives merged faults and findings their causes.
 //!
-//! A cause is one mechanism with its *guilty entries*, at which it made a count wrong or worse. A guilty entry belongs to
-//! the merged fault in which it struck, unless the other side has replayed it and found it harmless. A *side* is either
-//! the ledger or the run that is being merged into it.
+//! A cause is one mechanism with its *guilty entries*, at which it made a count wrong or worse. A guilty entry belongs
+//! to the merged fault in which it struck, unless the other side has replayed it and found it harmless. A *side* is
+//! either the ledger or the run that is being merged into it.
 
 use std::collections::BTreeSet;
 
@@ -36,7 +36,8 @@ pub(super) fn is_upheld(cause: &Cause, side: Side, start: Index, authority: &Aut
     is_known(cause) && !is_refuted(cause.at.index, side, start, authority)
 }
 
-/// Returns true if both causes are the same, and only the `candidate` names who sent its entry. A copy can lack the token.
+/// Returns true if both causes are the same, and only the `candidate` names who sent its entry. A copy can lack the
+/// token.
 pub(super) fn adds_sender(candidate: &Cause, chosen: &Cause) -> bool {
     let is_same = candidate.at.index == chosen.at.index && candidate.mechanism() == chosen.mechanism();
     is_same && candidate.by.is_some() && chosen.by.is_none()

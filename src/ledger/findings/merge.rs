@@ -1,5 +1,5 @@
-//! Merges what a run and the ledger know of one job. It reads and writes nothing. The result says at least as much as each
-//! side, and contradicts neither, which `docs/internals/counts.md` calls the law of the parts.
+//! Merges what a run and the ledger know of one job. It reads and writes nothing. The result says at least as much as
+//! each side, and contradicts neither, which `docs/internals/counts.md` calls the law of the parts.
 //!
 //! `periods.rs` decides which faults and findings there were. Each of them then takes its beginning from the row that
 //! knows that best, and its last numbers from the row that saw it last. A finding never outlasts its fault.
@@ -41,8 +41,8 @@ impl FindingSubject {
     }
 }
 
-/// Returns the rows that the ledger is to have in place of its own among `rows`. `judged_at` has indexes without a state
-/// at which the run would have seen a fault.
+/// Returns the rows that the ledger is to have in place of its own among `rows`. `judged_at` has indexes without a
+/// state at which the run would have seen a fault.
 pub(super) fn merge(rows: &JobRows, judged_at: &[Index], authority: &Authority) -> JobRows {
     let is_found = |index: Index| rows.faults.iter().any(|fault| fault.side() == Side::Run && fault.contains(index));
     let right_at: Vec<_> = judged_at.iter().copied().filter(|index| !is_found(*index)).collect();

@@ -1,10 +1,11 @@
-//! Merges the periods in which a run and the ledger have seen the same *symptom*, which is a fault or one wrong counter.
+//! Merges the periods in which a run and the ledger have seen the same *symptom*, which is a fault or one wrong
+//! counter.
 //!
-//! A period claims more than anybody has seen, because it is taken to go on across a gap. So each period is first reduced
-//! to what it proves: the indexes at which the symptom was *seen*, and those at which it had *ended* or was *absent*. A
-//! merged period then runs from a sighting to the next proof that the symptom was gone. That one rule joins two periods
-//! across a gap, splits a period when a later copy shows a repair in its gap, and lets an exact start or end replace a
-//! bound. The result does not depend on which side is the ledger.
+//! A period claims more than anybody has seen, because it is taken to go on across a gap. So each period is first
+//! reduced to what it proves: the indexes at which the symptom was *seen*, and those at which it had *ended* or was
+//! *absent*. A merged period then runs from a sighting to the next proof that the symptom was gone. That one rule joins
+//! two periods across a gap, splits a period when a later copy shows a repair in its gap, and lets an exact start or
+//! end replace a bound. The result does not depend on which side is the ledger.
 
 use super::authority::{Authority, Side};
 use crate::types::Index;
@@ -89,8 +90,9 @@ impl MergedPeriod {
     }
 }
 
-/// What is proven at one index. The variants are in the order in which they apply there. An end comes before a sighting,
-/// because a snapshot can end one period and begin the next. An absence comes last, so that it never outweighs a sighting.
+/// What is proven at one index. The variants are in the order in which they apply there. An end comes before a
+/// sighting, because a snapshot can end one period and begin the next. An absence comes last, so that it never
+/// outweighs a sighting.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Proof {
     /// This period says that it has ended.
@@ -154,7 +156,8 @@ impl Period {
     }
 }
 
-/// Returns the merged periods in order. `absences` are further indexes at which the symptom is known to have been absent.
+/// Returns the merged periods in order. `absences` are further indexes at which the symptom is known to have been
+/// absent.
 pub(super) fn merge(periods: &[Period], absences: &[Index], authority: &Authority) -> Vec<MergedPeriod> {
     // Each range of states begins with an absence. If the symptom is there, a sighting at that index outweighs it.
     let states = authority.states.iter().map(|range| *range.indexes.start());

@@ -35,8 +35,8 @@ impl FindingRow {
 
     pub(super) fn period(&self) -> Period {
         let Finding { at, until_entry, final_value, .. } = &self.finding;
-        // A negative count that need not be its fault's first is marked like one found in a snapshot. If its children are
-        // known, it did begin at that entry.
+        // A negative count that need not be its fault's first is marked like one found in a snapshot. If its children
+        // are known, it did begin at that entry.
         let absent_at = if self.children.is_some() { Some(at.index.prev()) } else { index_before_exact(at) };
         let end = self.finding.end().map(|end| period_end(end, until_entry.as_deref().unwrap_or_default()));
         Period {

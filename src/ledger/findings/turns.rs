@@ -1,7 +1,7 @@
 //! Finds the *turns* of a job's faults. A turn is a gap across which the counts are wrong in another way than before.
 //!
-//! A count that is wrong on both sides of a gap is taken for one fault. But whatever made it too low cannot explain why it
-//! is now too high, or why another counter is wrong in its place. A new fault then begins after the gap.
+//! A count that is wrong on both sides of a gap is taken for one fault. But whatever made it too low cannot explain why
+//! it is now too high, or why another counter is wrong in its place. A new fault then begins after the gap.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,8 +33,8 @@ pub(super) fn find(merged: &[MergedPeriod], periods: &[Period], findings: &[Find
     turns
 }
 
-/// Compares the two sightings around a gap. It returns true if no counter is wrong in both, or if one is too high in one
-/// and too low in the other.
+/// Compares the two sightings around a gap. It returns true if no counter is wrong in both, or if one is too high in
+/// one and too low in the other.
 fn has_turned(last: &Sighting, next: &Sighting, periods: &[Period], findings: &[FindingRow]) -> bool {
     let (Some(earlier), Some(later)) = (periods.get(last.period), periods.get(next.period)) else { return false };
     if last.period == next.period {
@@ -59,8 +59,8 @@ fn holds_at(finding: &Finding, index: Index) -> bool {
     finding.at.index <= index && finding.end().is_none_or(|end| index < end)
 }
 
-/// Returns the signs of the errors in the chosen drifts of one side. Dead is left out, because garbage collection changes
-/// its error.
+/// Returns the signs of the errors in the chosen drifts of one side. Dead is left out, because garbage collection
+/// changes its error.
 fn error_signs(findings: &[FindingRow], side: Side, is_chosen: impl Fn(&Finding) -> bool) -> ErrorSigns {
     let mut signs = ErrorSigns::new();
     for finding in findings.iter().filter(|row| row.side() == side).map(|row| &row.finding) {

@@ -66,7 +66,8 @@ impl LedgerFile {
         })
     }
 
-    /// Returns the index of the oldest event. It can precede the first entry, because snapshots show older versions of jobs.
+    /// Returns the index of the oldest event. It can precede the first entry, because snapshots show older versions of
+    /// jobs.
     pub fn first_event(&self) -> Result<Option<Index>, LedgerError> {
         self.query(store::event::search::first_index)
     }
@@ -134,8 +135,8 @@ impl LedgerFile {
         Ok(kept)
     }
 
-    /// Hands out the acts of single entries, merged with the `extra` ones. No lock is held while `take` runs, so a pager
-    /// cannot block a writer.
+    /// Hands out the acts of single entries, merged with the `extra` ones. No lock is held while `take` runs, so a
+    /// pager cannot block a writer.
     fn each_page<E: From<LedgerError>>(
         &self,
         subject: Option<&Subject>,

@@ -1,7 +1,8 @@
 //! Bounds the times of the problems that touch a gap. Here, a gap is any range between two states that no run has
 //! replayed. A problem that the later state lacks ended somewhere in it, or has gone on unseen.
 //!
-//! The reader does this, so it holds for the ledgers of every release, and follows a gap that a later run fills in part.
+//! The reader does this, so it holds for the ledgers of every release, and follows a gap that a later run fills in
+//! part.
 
 use std::collections::HashMap;
 
@@ -61,8 +62,8 @@ impl StateGaps {
         Ok(None)
     }
 
-    /// Corrects the times of a problem by the gaps, and says whether it may have outlasted one. Only the entries up to `now`
-    /// count as evidence that it ended.
+    /// Corrects the times of a problem by the gaps, and says whether it may have outlasted one. Only the entries up to
+    /// `now` count as evidence that it ended.
     pub fn bound(&self, conn: &Connection, problem: &mut Problem, others: &OpenTimes, now: Index) -> Sqlite<()> {
         StateGap::correct_times(&self.0, problem);
         let Some(gap) = self.gap_with_end(conn, problem)? else { return Ok(()) };

@@ -1,4 +1,5 @@
-//! Answers questions from a ledger alone, for the time that the log has lost. Each module adds methods to [`LedgerFile`].
+//! Answers questions from a ledger alone, for the time that the log has lost. Each module adds methods to
+//! [`LedgerFile`].
 
 pub(super) mod counts;
 mod entries;

@@ -8,7 +8,8 @@ use crate::query::history::OperationList;
 use crate::types::Index;
 
 impl LedgerFile {
-    /// Returns the operations that the history of `subject` can mention, or all of them, as they were at the end of `span`.
+    /// Returns the operations that the history of `subject` can mention, or all of them, as they were at the end of
+    /// `span`.
     #[doc(hidden)]
     pub fn operations(&self, subject: Option<&Subject>, span: &LedgerSpan) -> Result<OperationList, LedgerError> {
         let mut operations = OperationList::default();

@@ -48,7 +48,8 @@ impl LedgerFile {
     }
 }
 
-/// Returns the unbroken ranges up to the index `end`. They leave out the entries up to `unrecorded`, which have no health.
+/// Returns the unbroken ranges up to the index `end`. They leave out the entries up to `unrecorded`, which have no
+/// health.
 fn ranges(conn: &Connection, unrecorded: Option<Index>, end: Index) -> Sqlite<Vec<RecordedRange>> {
     let Some(base) = store::states::oldest_snapshot(conn)? else { return Ok(Vec::new()) };
     let mut unbroken = Vec::new();

@@ -8,8 +8,8 @@ use crate::ledger::{LedgerError, LedgerSummary, RangeCoverage, store, summary};
 use crate::types::Index;
 
 impl LedgerFile {
-    /// Returns the problems that were known by the entry `until`, as they were then. One that an older schema recorded has
-    /// its latest wording.
+    /// Returns the problems that were known by the entry `until`, as they were then. One that an older schema recorded
+    /// has its latest wording.
     pub fn problems(&self, until: Index) -> Result<Vec<Problem>, LedgerError> {
         let now = self.mark(until)?;
         self.read(|conn| {
@@ -68,8 +68,8 @@ impl LedgerFile {
         self.query(|conn| store::times::mark(conn, index))
     }
 
-    /// Returns a warning if no run has looked for problems at some of the entries from `first` to `last`. The entries that
-    /// the ledger lacks do not count.
+    /// Returns a warning if no run has looked for problems at some of the entries from `first` to `last`. The entries
+    /// that the ledger lacks do not count.
     pub fn unexamined(&self, first: Index, last: Index) -> Result<Option<String>, LedgerError> {
         self.read(|conn| {
             // A log has no problems from before its first state either.

@@ -44,8 +44,8 @@ impl LedgerFile {
         })
     }
 
-    /// Returns the wanted version of a job, or its newest, right after the entry `until`. Returns `None` if the ledger does
-    /// not have it.
+    /// Returns the wanted version of a job, or its newest, right after the entry `until`. Returns `None` if the ledger
+    /// does not have it.
     pub fn spec(&self, key: &JobKey, version: Option<u64>, until: Index) -> Result<Option<JobSpec>, LedgerError> {
         self.read(|_| self.read_spec(key, version, until))
     }
@@ -56,8 +56,8 @@ impl LedgerFile {
         self.query(|conn| store::spec::versions(conn, key, until))
     }
 
-    /// Returns the entry that gave a job its specification at `until`, or removed the job, if that entry is not proven to
-    /// be committed.
+    /// Returns the entry that gave a job its specification at `until`, or removed the job, if that entry is not proven
+    /// to be committed.
     #[doc(hidden)]
     pub fn unproven_spec(&self, key: &JobKey, spec: &JobSpec, until: Index) -> Result<Option<Index>, LedgerError> {
         self.read(|conn| {

@@ -36,7 +36,8 @@ impl LedgerFile {
         })
     }
 
-    /// Returns true if a range that ends at a restore has only indexes that the restore skipped. Nothing happened at those.
+    /// Returns true if a range that ends at a restore has only indexes that the restore skipped. Nothing happened at
+    /// those.
     fn is_skipped_by_restore(&self, conn: &Connection, range: &RangeInclusive<Index>) -> Sqlite<bool> {
         let first = *range.start();
         let last = *range.end();

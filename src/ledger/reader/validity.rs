@@ -1,5 +1,6 @@
 //! Finds the acts that are not certainly part of the current history. An act is *undone* if the cluster went back to an
-//! earlier state. It is *unproven* if nothing shows that its entry was committed, so a new leader may have overwritten it.
+//! earlier state. It is *unproven* if nothing shows that its entry was committed, so a new leader may have overwritten
+//! it.
 
 use std::collections::BTreeMap;
 

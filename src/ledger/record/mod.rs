@@ -1,7 +1,7 @@
 //! Records an audited replay in a ledger.
 //!
-//! `Recorder` holds the subscribers that fill the ledger. `subscribers` connects an audit and a recorder for callers that
-//! run the replay themselves.
+//! `Recorder` holds the subscribers that fill the ledger. `subscribers` connects an audit and a recorder for callers
+//! that run the replay themselves.
 
 mod pacing;
 mod recorder;

@@ -34,8 +34,8 @@ use crate::types::{Index, JobKey, Term, Version};
 
 const ENTRIES_PER_HANDOVER: usize = 2048;
 
-/// The history looks for restarts and shortfalls that have become final only if a few hundred entries have come since it
-/// last did. The commit must find all of them, so no handover looks for them this close to the end of the replay.
+/// The history looks for restarts and shortfalls that have become final only if a few hundred entries have come since
+/// it last did. The commit must find all of them, so no handover looks for them this close to the end of the replay.
 const UNSETTLED_ENTRIES: u64 = 1024;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -216,7 +216,8 @@ impl<'b> Recorder<'b> {
         self.entries_since_handover >= self.entries_per_handover
     }
 
-    /// Gives the writer the acts and observations that have accumulated. This can follow any entry, also one without a state.
+    /// Gives the writer the acts and observations that have accumulated. This can follow any entry, also one without a
+    /// state.
     fn hand_over(&mut self) {
         let observations = self.take_observations();
         self.writer.write_ahead(&mut self.history.acts, observations);
@@ -324,7 +325,8 @@ impl<'b> Recorder<'b> {
         Ok(())
     }
 
-    /// Keeps the ended ones among these problems for the next diagnosis. The first diagnosis reads them from the ledger.
+    /// Keeps the ended ones among these problems for the next diagnosis. The first diagnosis reads them from the
+    /// ledger.
     fn note_ended(&mut self, problems: &[Problem]) {
         if self.has_diagnosed {
             self.ended.extend(problems.iter().filter(|problem| !problem.open).cloned().map(Problem::identified));

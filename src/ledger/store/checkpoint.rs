@@ -48,7 +48,12 @@ pub(crate) fn save(conn: &Connection, row: CheckpointRow, memory: &impl Serializ
                       SELECT coalesce(max(idx), -1) FROM checkpoint WHERE idx <= (SELECT idx FROM proven)
                       UNION SELECT coalesce(min(idx), -1) FROM checkpoint WHERE idx > (SELECT idx FROM proven))";
     conn.run(remove, [RELEASE])?;
-    insert!(conn, "INSERT OR REPLACE INTO checkpoint", { idx: row.index, base_idx: row.base, raftscope: RELEASE, doctor: block })
+    insert!(conn, "INSERT OR REPLACE INTO checkpoint", {
+        idx: row.index,
+        base_idx: row.base,
+        raftscope: RELEASE,
+        doctor: block,
+    })
 }
 
 /// The text is compressed while it is written, because it is more than ten times as large as the result.

@@ -183,7 +183,8 @@ pub(crate) fn last_before_later_term(
     end: Option<Index>,
 ) -> Result<Option<Index>> {
     let sql = "SELECT max(idx) FROM entry
-                WHERE idx <= coalesce((SELECT idx - 1 FROM entry WHERE idx > ?1 AND term > ?2 ORDER BY idx LIMIT 1), ?3)";
+                WHERE idx <= coalesce((SELECT idx - 1 FROM entry WHERE idx > ?1 AND term > ?2 ORDER BY idx LIMIT 1),
+                                      ?3)";
     conn.find_index(sql, values![after, term, end])
 }
 

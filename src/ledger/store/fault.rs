@@ -133,8 +133,10 @@ fn known_counters(counts: BTreeMap<String, WrongCount>) -> NamedCounts {
 
 impl ComparableRow for FaultRow {
     const TABLE: &str = "fault";
-    const COLUMNS: &str = "namespace, job, idx, term, entry, time, time_from, until_idx, until_entry, until_time, lasts,
-                           counters, groups, cause_rule, cause_idx, cause_by, explanation, causes, leader_change, right_idx";
+    const COLUMNS: &str =
+        "namespace, job, idx, term, entry, time, time_from, until_idx, until_entry, until_time, lasts,
+                           counters, groups, cause_rule, cause_idx, cause_by,
+                           explanation, causes, leader_change, right_idx";
 
     fn id(&self) -> Option<i64> {
         self.id
@@ -190,7 +192,8 @@ pub(crate) fn all(conn: &Connection) -> Result<Vec<FaultRow>> {
     Ok(faults)
 }
 
-/// Returns the faults of some jobs that had not ended before the index `first`, with their guilty entries from there on.
+/// Returns the faults of some jobs that had not ended before the index `first`, with their guilty entries from there
+/// on.
 pub(crate) fn reaching(conn: &Connection, first: Index, jobs: &JobIds) -> Result<Vec<FaultRow>> {
     let of_jobs = JobIds::condition("job", "?2");
     let sql = format!("{SELECT} WHERE (lasts = 1 OR (lasts = 0 AND until_idx >= ?1)) AND {of_jobs} ORDER BY +id");

@@ -193,8 +193,8 @@ pub(crate) fn reaching(conn: &Connection, first: Index, jobs: &JobIds) -> Result
     Ok(rows)
 }
 
-/// Searches a fault's findings of one kind and counter, and picks the first one and the first that has a detail. Returns
-/// those of the two that had ended before the index `first`.
+/// Searches a fault's findings of one kind and counter, and picks the first one and the first that has a detail.
+/// Returns those of the two that had ended before the index `first`.
 pub(crate) fn first_of_fault(
     conn: &Connection,
     fault: &FaultRow,

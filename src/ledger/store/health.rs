@@ -180,7 +180,8 @@ pub(crate) fn is_short_at(conn: &Connection, job: &JobKey, at: Index) -> Result<
 /// Returns the first row after the entry `after` in which a job lacks no allocation, or wants none.
 pub(crate) fn next_not_short(conn: &Connection, job: &JobKey, after: Index) -> Result<Option<Index>> {
     let sql = "SELECT min(idx) FROM health
-                WHERE idx > ? AND object_kind = 'job' AND namespace = ? AND object = ? AND coalesce(working >= wanted, 1)";
+                WHERE idx > ? AND object_kind = 'job' AND namespace = ? AND object = ?
+                  AND coalesce(working >= wanted, 1)";
     conn.find_index(sql, values![after, job.namespace, job.id])
 }
 

@@ -59,7 +59,8 @@ impl JobValues {
 /// The column `groups` has a task group's Queued, Complete, Failed, Running, Starting, Lost and Unknown in this order.
 type GroupNumbers = (Option<i64>, i64, i64, i64, i64, i64, i64);
 
-const COLUMNS: &str = "idx, namespace, job, from_snapshot, version_idx, status, parent, type, version, stop, pending, running, dead, groups";
+const COLUMNS: &str = "idx, namespace, job, from_snapshot, version_idx, status, parent, type, version, stop,
+                       pending, running, dead, groups";
 
 fn read(row: &Row<'_>) -> Result<JobRow> {
     let mut values = None;

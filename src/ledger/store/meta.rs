@@ -107,10 +107,11 @@ pub(crate) fn query_with_unrecorded(stored: &str, keys: &[&str]) -> String {
     let keys = json_list(keys.iter().copied());
     // Without the inner query, SQLite adds a caller's condition to the maximum, and then reads every entry.
     format!(
-            "SELECT key, value FROM {stored} WHERE key NOT IN (SELECT value FROM json_each('{keys}'))
+        "SELECT key, value FROM {stored} WHERE key NOT IN (SELECT value FROM json_each('{keys}'))
              UNION ALL
-             SELECT value, last FROM json_each('{keys}'), (SELECT (SELECT max(idx) FROM entry) AS last) WHERE last NOT NULL"
-        )
+             SELECT value, last FROM json_each('{keys}'), (SELECT (SELECT max(idx) FROM entry) AS last)
+              WHERE last NOT NULL"
+    )
 }
 
 /// Updates the keys that repeat the ledger's first entry, last entry and base for people who query the file. It also

@@ -119,7 +119,8 @@ pub(crate) fn wrong_counts(conn: &Connection, job: &JobKey, first: Index) -> Res
     conn.rows(&sql, values![job.id, Problem::WRONG_COUNT, job.namespace, first], read)
 }
 
-/// Reads the problems that were closed last. It keeps them by their JSON, because the next commit mostly reads the same.
+/// Reads the problems that were closed last. It keeps them by their JSON, because the next commit mostly reads the
+/// same.
 #[derive(Default)]
 pub(crate) struct ClosedProblemCache(HashMap<String, Problem>);
 

@@ -160,8 +160,8 @@ fn read_block(row: &Row<'_>) -> Result<Vec<ProblemRevision>> {
 
 /// Leaves out each description that equals the one before it, and each revision that then says nothing new.
 ///
-/// This compares descriptions as they are stored. A run that continues from a checkpoint lacks their other fields, and so
-/// can take an unchanged problem for a revised one.
+/// This compares descriptions as they are stored. A run that continues from a checkpoint lacks their other fields, and
+/// so can take an unchanged problem for a revised one.
 fn without_repeats(revisions: &[ProblemRevision]) -> io::Result<Vec<StoredRevision<Box<RawValue>>>> {
     let mut stored = Vec::with_capacity(revisions.len());
     let mut previous: Option<&ProblemRevision> = None;

@@ -61,6 +61,7 @@ pub(crate) fn of_same_restart(conn: &Connection, entry: Index) -> Result<Vec<Res
 /// Returns true if a write has created the record, or replaced that of another restart.
 pub(crate) fn begins_restart(conn: &Connection, entry: Index) -> Result<bool> {
     let sql = "SELECT 1 FROM restart_write AS later
-                WHERE idx = ? AND (expected_idx = 0 OR run != (SELECT run FROM restart_write WHERE idx = later.expected_idx))";
+                WHERE idx = ?
+                  AND (expected_idx = 0 OR run != (SELECT run FROM restart_write WHERE idx = later.expected_idx))";
     conn.has(sql, values![entry])
 }

@@ -48,11 +48,13 @@ pub(crate) fn add(conn: &Connection, row: &SpecRow<'_>) -> Result<()> {
 /// Makes a stored version the job's current one again at the first snapshot after the index `after`, if that snapshot
 /// has the version although a later one was submitted. A restore has then undone the later one.
 pub(crate) fn repeat_restored_versions(conn: &Connection, after: Index) -> Result<()> {
-    let sql = "INSERT OR IGNORE INTO spec (idx, namespace, job, version, json, file, format, is_own, has_variables, has_secrets)
+    let sql = "INSERT OR IGNORE INTO spec
+                      (idx, namespace, job, version, json, file, format, is_own, has_variables, has_secrets)
                SELECT j.idx, s.namespace, s.job, s.version, json, file, format, is_own, has_variables, has_secrets
                  FROM job_row j JOIN spec s ON (s.namespace, s.job, s.idx) = (j.namespace, j.job, j.version_idx)
                 WHERE j.idx = (SELECT min(idx) FROM snapshot WHERE idx > ?) AND EXISTS (
-                      SELECT 1 FROM spec WHERE namespace = j.namespace AND job = j.job AND idx > s.idx AND idx < j.idx)";
+                      SELECT 1 FROM spec
+                       WHERE namespace = j.namespace AND job = j.job AND idx > s.idx AND idx < j.idx)";
     conn.run(sql, values![after])
 }
 

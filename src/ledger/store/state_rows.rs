@@ -62,12 +62,13 @@ impl ChangeTable {
         let ChangeTable { name, job_column, value_column, ending_row } = self;
         let sql = format!(
             "INSERT INTO {name} {ending_row}
-               FROM (SELECT *, row_number() OVER (PARTITION BY namespace, {job_column} ORDER BY idx DESC, id DESC) AS age
+               FROM (SELECT *,
+                            row_number() OVER (PARTITION BY namespace, {job_column} ORDER BY idx DESC, id DESC) AS age
                        FROM {name}
                       WHERE idx <= ?1
                         AND idx >= (SELECT coalesce(max(idx), 0) FROM snapshot WHERE idx < ?1 AND {LISTS_ALL_JOBS}))
               WHERE age = 1 AND {value_column} NOT NULL AND (idx < ?1 OR id <= ?2)"
-);
+        );
         conn.run(&sql, values![at, last_id])
     }
 }

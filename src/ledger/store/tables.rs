@@ -35,54 +35,90 @@ enum Expiry {
     Run(&'static str),
 }
 
-/// The retention goes through the tables in this order, because some steps read what is left in earlier tables, or what
-/// is still in later ones.
+/// A removal and the retention go through the tables in this order, because some steps read what is left in earlier
+/// tables, or what is still in later ones.
 const TABLES: &[Table] = &[
-Table { name: "snapshot", removal: Removal::DeleteRows, retention: &[
-Expiry::Rebase(
+    Table {
+        name: "snapshot",
+        removal: Removal::DeleteRows,
+        retention: &[
+            Expiry::Rebase(
                 "INSERT INTO snapshot (idx, term, role, rules)
                  SELECT ?1, (SELECT term FROM entry WHERE idx = ?1), 'base', rules
-                   FROM snapshot WHERE idx <= ?1 ORDER BY idx DESC, id DESC LIMIT 1"),
-Expiry::Run("DELETE FROM snapshot WHERE idx <= ?1 AND id IS NOT (SELECT max(id) FROM snapshot WHERE idx = ?1)"),
-] },
-Table { name: "job_row", removal: Removal::DeleteRows, retention: &[
-Expiry::Rebase(
+                   FROM snapshot WHERE idx <= ?1 ORDER BY idx DESC, id DESC LIMIT 1",
+            ),
+            Expiry::Run(
+                "DELETE FROM snapshot
+                  WHERE idx <= ?1 AND id IS NOT (SELECT max(id) FROM snapshot WHERE idx = ?1)",
+            ),
+        ],
+    },
+    Table {
+        name: "job_row",
+        removal: Removal::DeleteRows,
+        retention: &[
+            Expiry::Rebase(
                 "DELETE FROM job_row WHERE idx <= ?1 AND (status IS NULL OR id NOT IN (
                      SELECT first_value(id) OVER (PARTITION BY namespace, job ORDER BY idx DESC, id DESC)
-                       FROM job_row WHERE idx <= ?1))"),
-Expiry::Rebase("UPDATE job_row SET idx = ?1, from_snapshot = 1 WHERE idx <= ?1"),
-Expiry::Run("DELETE FROM job_row WHERE idx < ?1"),
-] },
-Table { name: "count_row", removal: Removal::DeleteRows, retention: &[
-Expiry::Rebase(
+                       FROM job_row WHERE idx <= ?1))",
+            ),
+            Expiry::Rebase("UPDATE job_row SET idx = ?1, from_snapshot = 1 WHERE idx <= ?1"),
+            Expiry::Run("DELETE FROM job_row WHERE idx < ?1"),
+        ],
+    },
+    Table {
+        name: "count_row",
+        removal: Removal::DeleteRows,
+        retention: &[
+            Expiry::Rebase(
                 "DELETE FROM count_row WHERE idx <= ?1 AND (pending IS NULL OR id NOT IN (
                      SELECT first_value(id) OVER (PARTITION BY namespace, parent ORDER BY idx DESC, id DESC)
-                       FROM count_row WHERE idx <= ?1))"),
-Expiry::Rebase("UPDATE count_row SET idx = ?1, child = NULL, old_status = NULL, new_status = NULL WHERE idx <= ?1"),
-Expiry::Run("DELETE FROM count_row WHERE idx < ?1"),
-] },
-Table { name: "health", removal: Removal::DeleteRows,
-// An object that still exists keeps the row that holds at the new base, with the entry since which it has held.
-retention: &[Expiry::Run(
+                       FROM count_row WHERE idx <= ?1))",
+            ),
+            Expiry::Rebase(
+                "UPDATE count_row SET idx = ?1, child = NULL, old_status = NULL, new_status = NULL
+                  WHERE idx <= ?1",
+            ),
+            Expiry::Run("DELETE FROM count_row WHERE idx < ?1"),
+        ],
+    },
+    Table {
+        name: "health",
+        removal: Removal::DeleteRows,
+        // An object that still exists keeps the row that holds at the new base, with the entry since which it has held.
+        retention: &[Expiry::Run(
             "DELETE FROM health WHERE idx <= ?1 AND (
-                 (condition = 'idle' AND (namespace, object) NOT IN (SELECT namespace, job FROM job_row WHERE idx = ?1))
+                 (condition = 'idle'
+                  AND (namespace, object) NOT IN (SELECT namespace, job FROM job_row WHERE idx = ?1))
                  OR id NOT IN (
-                    SELECT first_value(id) OVER (PARTITION BY object_kind, namespace, object ORDER BY idx DESC, id DESC)
-                      FROM health WHERE idx <= ?1))")] },
-Table { name: "entry", removal: Removal::DeleteRows, retention: &[Expiry::DeleteRows] },
-Table { name: "entry_time", removal: Removal::DeleteRows, retention: &[Expiry::DeleteRows] },
-Table { name: "event", removal: Removal::Run(&[
-"DELETE FROM event WHERE idx BETWEEN ?1 AND ?2",
-// A job restart or a shortfall that reached into the removed entries now ends before them.
-"UPDATE event SET until_idx = ?1, lasts = 1 WHERE until_idx - 1 BETWEEN ?1 AND ?2",
-]), retention: &[Expiry::Run("DELETE FROM event WHERE idx <= ?1 AND coalesce(until_idx - 1, idx) <= ?1")] },
-Table { name: "event_link", removal: Removal::DeleteRows, retention: &[Expiry::DeleteRows] },
-Table { name: "event_revision", removal: Removal::Run(&["DELETE FROM event_revision WHERE known_idx BETWEEN ?1 AND ?2"]),
-retention: &[Expiry::Run("DELETE FROM event_revision WHERE until_idx <= ?1")] },
-Table { name: "restart_write", removal: Removal::DeleteRows, retention: &[Expiry::DeleteRows] },
-Table { name: "spec", removal: Removal::DeleteRows,
-// A job that exists at the new base keeps the specification that it has there.
-retention: &[Expiry::Run(
+                    SELECT first_value(id) OVER (PARTITION BY object_kind, namespace, object
+                                                 ORDER BY idx DESC, id DESC)
+                      FROM health WHERE idx <= ?1))",
+        )],
+    },
+    Table { name: "entry", removal: Removal::DeleteRows, retention: &[Expiry::DeleteRows] },
+    Table { name: "entry_time", removal: Removal::DeleteRows, retention: &[Expiry::DeleteRows] },
+    Table {
+        name: "event",
+        removal: Removal::Run(&[
+            "DELETE FROM event WHERE idx BETWEEN ?1 AND ?2",
+            // A job restart or a shortfall that reached into the removed entries now ends before them.
+            "UPDATE event SET until_idx = ?1, lasts = 1 WHERE until_idx - 1 BETWEEN ?1 AND ?2",
+        ]),
+        retention: &[Expiry::Run("DELETE FROM event WHERE idx <= ?1 AND coalesce(until_idx - 1, idx) <= ?1")],
+    },
+    Table { name: "event_link", removal: Removal::DeleteRows, retention: &[Expiry::DeleteRows] },
+    Table {
+        name: "event_revision",
+        removal: Removal::Run(&["DELETE FROM event_revision WHERE known_idx BETWEEN ?1 AND ?2"]),
+        retention: &[Expiry::Run("DELETE FROM event_revision WHERE until_idx <= ?1")],
+    },
+    Table { name: "restart_write", removal: Removal::DeleteRows, retention: &[Expiry::DeleteRows] },
+    Table {
+        name: "spec",
+        removal: Removal::DeleteRows,
+        // A job that exists at the new base keeps the specification that it has there.
+        retention: &[Expiry::Run(
             "WITH base (idx) AS (SELECT coalesce(min(idx), 0x7fffffffffffffff) FROM snapshot)
              DELETE FROM spec WHERE idx <= ?1 AND (
                  EXISTS (SELECT 1 FROM spec later WHERE later.namespace = spec.namespace AND later.job = spec.job
@@ -126,25 +162,49 @@ retention: &[Expiry::Run(
                      WHERE (kind, namespace, parent, counter) = ('drift', old.namespace, old.parent, old.counter)
                        AND idx <= old.idx AND (lasts OR until_idx > ?1) AND NOT EXISTS (
                            SELECT 1 FROM finding
-                            WHERE (kind, namespace, parent, counter) = (old.kind, old.namespace, old.parent, old.counter)
-                              AND idx >= drift.idx AND idx < old.idx AND (detail NOT NULL OR old.detail IS NULL))))")] },
-Table { name: "problem", removal: Removal::DeleteRows, retention: &[Expiry::Run("DELETE FROM problem WHERE until_idx <= ?1")] },
-Table { name: "problem_revision", removal: Removal::Call(problem_revision::remove),
-// A problem that lasts keeps the wording that it has at the new base.
-retention: &[Expiry::Run(
+                            WHERE (kind, namespace, parent, counter)
+                                  = (old.kind, old.namespace, old.parent, old.counter)
+                              AND idx >= drift.idx AND idx < old.idx
+                              AND (detail NOT NULL OR old.detail IS NULL))))",
+        )],
+    },
+    Table {
+        name: "problem",
+        removal: Removal::DeleteRows,
+        retention: &[Expiry::Run("DELETE FROM problem WHERE until_idx <= ?1")],
+    },
+    Table {
+        name: "problem_revision",
+        removal: Removal::Call(problem_revision::remove),
+        // A problem that lasts keeps the wording that it has at the new base.
+        retention: &[Expiry::Run(
             "DELETE FROM problem_revision AS old WHERE last_idx <= ?1 AND (
-                 NOT EXISTS (SELECT 1 FROM problem WHERE object = old.object AND old.check_name IN (check_name, 'outage'))
+                 NOT EXISTS (SELECT 1 FROM problem
+                              WHERE object = old.object AND old.check_name IN (check_name, 'outage'))
                  OR EXISTS (SELECT 1 FROM problem_revision WHERE object = old.object AND check_name = old.check_name
-                               AND namespace IS old.namespace AND idx > old.idx AND idx <= ?1))")] },
-Table { name: "checkpoint", removal: Removal::DeleteRows, retention: &[Expiry::Run("DELETE FROM checkpoint WHERE idx < ?1")] },
-Table { name: "undone_entry", removal: Removal::Keep, retention: &[Expiry::DeleteUndoneRows] },
-Table { name: "undone_event", removal: Removal::Keep, retention: &[Expiry::DeleteUndoneRows] },
-Table { name: "undone_spec", removal: Removal::Keep, retention: &[Expiry::DeleteUndoneRows] },
-Table { name: "undone_problem", removal: Removal::Keep, retention: &[Expiry::DeleteUndoneRows] },
-Table { name: "undone", removal: Removal::Keep, retention: &[Expiry::Run("DELETE FROM undone WHERE after_idx < ?1")] },
-Table { name: "name", removal: Removal::Keep, retention: &[
-// A name goes with the last act that mentions it. SQLite needs each statement to use the parameter.
-Expiry::Run(
+                               AND namespace IS old.namespace AND idx > old.idx AND idx <= ?1))",
+        )],
+    },
+    Table {
+        name: "checkpoint",
+        removal: Removal::DeleteRows,
+        retention: &[Expiry::Run("DELETE FROM checkpoint WHERE idx < ?1")],
+    },
+    Table { name: "undone_entry", removal: Removal::Keep, retention: &[Expiry::DeleteUndoneRows] },
+    Table { name: "undone_event", removal: Removal::Keep, retention: &[Expiry::DeleteUndoneRows] },
+    Table { name: "undone_spec", removal: Removal::Keep, retention: &[Expiry::DeleteUndoneRows] },
+    Table { name: "undone_problem", removal: Removal::Keep, retention: &[Expiry::DeleteUndoneRows] },
+    Table {
+        name: "undone",
+        removal: Removal::Keep,
+        retention: &[Expiry::Run("DELETE FROM undone WHERE after_idx < ?1")],
+    },
+    Table {
+        name: "name",
+        removal: Removal::Keep,
+        retention: &[
+            // A name goes with the last act that mentions it. SQLite needs each statement to use the parameter.
+            Expiry::Run(
                 "DELETE FROM name WHERE ?1 > 0 AND object_kind != 'node'
                     AND NOT EXISTS (SELECT 1 FROM event WHERE job = name.object)
                     AND NOT EXISTS (SELECT 1 FROM event WHERE object = name.object)

@@ -23,7 +23,8 @@ fn select(conn: &Connection, sql: &str, values: impl Params) -> Result<Vec<Targe
 
 /// Returns all that has a name, and the jobs that a specification, a fault or a snapshot shows.
 pub(crate) fn named(conn: &Connection) -> Result<Vec<Target>> {
-    let sql = "SELECT object_kind, namespace, iif(object_kind = 'job', object, ''), iif(object_kind = 'job', '', object), name
+    let sql = "SELECT object_kind, namespace, iif(object_kind = 'job', object, ''),
+                      iif(object_kind = 'job', '', object), name
                  FROM name
                UNION SELECT 'job', namespace, job, '', '' FROM spec
                UNION SELECT 'job', namespace, job, '', '' FROM fault
@@ -76,7 +77,8 @@ pub(crate) fn unnamed(conn: &Connection, text: &str) -> Result<Vec<Target>> {
     // A child that only a snapshot shows has no event.
     if ChildId::can_begin_with(name) {
         let sql = "SELECT DISTINCT 'job', namespace, job, '', '' FROM job_row
-                    WHERE from_snapshot AND (substr(job, 1, length(?1)) = ?1 OR substr(job, 1, length(?2)) = ?2) LIMIT ?3";
+                    WHERE from_snapshot AND (substr(job, 1, length(?1)) = ?1 OR substr(job, 1, length(?2)) = ?2)
+                    LIMIT ?3";
         targets.extend(select(conn, sql, values![before_namespace, after_namespace, MOST_IDS])?);
     }
     for table in ["event", "undone_event"] {

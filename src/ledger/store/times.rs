@@ -1,7 +1,7 @@
 //! Finds the time of an entry, and the entries at a time.
 //!
-//! An entry is *dated* if it has the leader's time (`appended_at`), or else a time in its body. Before Nomad 1.3, and in
-//! a log that was printed as JSON, many entries have neither. As in a replay, those take the time of the last dated
+//! An entry is *dated* if it has the leader's time (`appended_at`), or else a time in its body. Before Nomad 1.3, and
+//! in a log that was printed as JSON, many entries have neither. As in a replay, those take the time of the last dated
 //! entry before them.
 
 use std::collections::BTreeMap;
@@ -54,8 +54,8 @@ pub(crate) fn dated_entry(conn: &Connection, index: Index, type_name: Arc<str>) 
     Ok(EntryRef { time: of(conn, &at)?, ..at })
 }
 
-/// Returns the leader's time for an entry if the ledger has it, and otherwise `time`, which can be rounded or taken from
-/// a body. The time of a snapshot stays as it is.
+/// Returns the leader's time for an entry if the ledger has it, and otherwise `time`, which can be rounded or taken
+/// from a body. The time of a snapshot stays as it is.
 pub(crate) fn most_exact(conn: &Connection, at: &EntryRef, time: Option<EntryTime>) -> Result<Option<EntryTime>> {
     let is_time_of_state = match time.and_then(|time| time.time_from) {
         Some(source) => source == TimeSource::Snapshot,
@@ -159,8 +159,8 @@ pub(crate) fn last_expired(conn: &Connection, cutoff: Timestamp) -> Result<Optio
     conn.find_index(&sql, values![cutoff])
 }
 
-/// Collects the times of a few chosen entries. A clock can step back anywhere, so no sample or bisection finds the first
-/// entry after a time. SQLite scans for it.
+/// Collects the times of a few chosen entries. A clock can step back anywhere, so no sample or bisection finds the
+/// first entry after a time. SQLite scans for it.
 pub(crate) struct TimeSearch<'c> {
     conn: &'c Connection,
     /// Later entries are ignored, because a recorder can have added them since the ledger was opened.

@@ -32,7 +32,8 @@ pub(crate) fn end(conn: &Connection, accessor: &str, at: Index) -> Result<()> {
     conn.run(sql, values![at, accessor])
 }
 
-/// Ends the tokens that a snapshot lacks. A deleted token that it has lives again, because a restore has brought it back.
+/// Ends the tokens that a snapshot lacks. A deleted token that it has lives again, because a restore has brought it
+/// back.
 pub(crate) fn follow_snapshot<'a>(
     conn: &Connection,
     at: Index,

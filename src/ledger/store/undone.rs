@@ -1,7 +1,7 @@
 //! Reads and writes the table `undone`.
 //!
-//! A row is a range of entries that the cluster may have committed, and whose indexes it has since used again. The tables
-//! `undone_entry`, `undone_event`, `undone_spec` and `undone_problem` have the rows of that range.
+//! A row is a range of entries that the cluster may have committed, and whose indexes it has since used again. The
+//! tables `undone_entry`, `undone_event`, `undone_spec` and `undone_problem` have the rows of that range.
 
 use rusqlite::{Connection, Result};
 

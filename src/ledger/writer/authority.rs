@@ -16,7 +16,8 @@ use crate::ledger::ranges::lies_in;
 use crate::ledger::store::{self, NEVER};
 use crate::types::Index;
 
-/// Returns what the merging of findings needs to know of a run. The ledger must have the run's entries and states already.
+/// Returns what the merging of findings needs to know of a run. The ledger must have the run's entries and states
+/// already.
 pub(super) fn merge_scope<'h>(
     run: &Run<'_>,
     batch: &FindingBatch<'_>,

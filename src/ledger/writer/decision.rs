@@ -1,7 +1,7 @@
 //! Decides what a run does with one entry. It reads and writes nothing.
 //!
-//! A *run* merges one copy of the log into the ledger. Its plan (`plan.rs`) knows only which ranges each copy has, so it
-//! cannot foresee an entry whose content differs from the ledger's, or the counts that follow from one. The decision
+//! A *run* merges one copy of the log into the ledger. Its plan (`plan.rs`) knows only which ranges each copy has, so
+//! it cannot foresee an entry whose content differs from the ledger's, or the counts that follow from one. The decision
 //! therefore follows the plan only where both copies agree, or where something else explains their difference.
 
 use super::plan::{RangeActions, RowAction};

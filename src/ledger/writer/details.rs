@@ -1,7 +1,7 @@
 //! Keeps the times and senders that only one of two copies of an entry has.
 //!
-//! `nomad operator raft logs` leaves out the time of each entry, and `raftscope logs` hides the secrets that identify its
-//! sender. Acts are written long after their entries, so they get these details at the commit.
+//! `nomad operator raft logs` leaves out the time of each entry, and `raftscope logs` hides the secrets that identify
+//! its sender. Acts are written long after their entries, so they get these details at the commit.
 
 use std::ops::RangeInclusive;
 

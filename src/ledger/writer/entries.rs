@@ -1,8 +1,8 @@
 //! Compares an entry of the log with the one that the ledger has at the same index.
 //!
 //! Two entries with the same term come from the same leader, and so are the same entry, whatever their bytes. If their
-//! terms differ, the later leader's entry wins, as it does in raft. If neither can follow from the other in one cluster,
-//! the log is refused.
+//! terms differ, the later leader's entry wins, as it does in raft. If neither can follow from the other in one
+//! cluster, the log is refused.
 
 use std::cmp::Ordering;
 
@@ -124,8 +124,8 @@ impl LogEntry {
         }
     }
 
-    /// Compares the entry with the ledger's. If this log has overwritten the ledger's entry, that is removed together with
-    /// those that followed from it. The log ends in `last_term`.
+    /// Compares the entry with the ledger's. If this log has overwritten the ledger's entry, that is removed together
+    /// with those that followed from it. The log ends in `last_term`.
     pub fn compare(
         &self,
         run: &mut Run<'_>,
@@ -187,8 +187,8 @@ impl LogEntry {
         cluster.is_likely |= is_same_time == Some(true);
     }
 
-    /// Returns the last of the ledger's entries that this log has overwritten. As in an election, the log with the later
-    /// leader wins, so the result is `None` if that is the ledger's.
+    /// Returns the last of the ledger's entries that this log has overwritten. As in an election, the log with the
+    /// later leader wins, so the result is `None` if that is the ledger's.
     fn last_overwritten(&self, run: &Run<'_>, kept: &KeptEntry, last_term: Term) -> Sqlite<Option<Index>> {
         let conn = run.conn();
         // The overwritten entries end where the ledger has one of this entry's term, or of a later term than their own.
@@ -201,8 +201,8 @@ impl LogEntry {
     }
 
     /// Returns true if the later of two entries at one index is the election of a server that went back to an older log
-    /// store. It has forgotten its term, so only the times tell which entry replaced the other (`docs/nomad/storage.md` 1).
-    /// `is_later` is true if the later one is this entry.
+    /// store. It has forgotten its term, so only the times tell which entry replaced the other (`docs/nomad/storage.md`
+    /// 1). `is_later` is true if the later one is this entry.
     fn is_store_change(&self, run: &Run<'_>, kept: &KeptEntry, is_later: bool) -> Sqlite<bool> {
         let is_noop = if is_later { self.kind == LogType::Noop } else { kept.is_noop() };
         // The empty entry after a restore can repeat a term too.
@@ -218,7 +218,8 @@ impl LogEntry {
     }
 }
 
-/// Returns true if the ledger has the same entry at this index as the log, or as a snapshot that has replaced the entry.
+/// Returns true if the ledger has the same entry at this index as the log, or as a snapshot that has replaced the
+/// entry.
 pub(super) fn shares_entry(conn: &Connection, at: Index, replay: &Replay) -> Sqlite<bool> {
     let kept = store::entry::get(conn, at)?;
     let mut in_log = None;

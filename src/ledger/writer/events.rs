@@ -1,8 +1,8 @@
 //! Saves the acts that a run has found, except where the ledger has them from a copy that knew more.
 //!
-//! Most acts belong to an entry, and the decision about that entry says whose acts stay. Some have an index at which this
-//! copy has no entry: a restore, a recovery, a version in a snapshot, or the copy's own gap. For those, the more detailed
-//! account stays.
+//! Most acts belong to an entry, and the decision about that entry says whose acts stay. Some have an index at which
+//! this copy has no entry: a restore, a recovery, a version in a snapshot, or the copy's own gap. For those, the more
+//! detailed account stays.
 
 use rusqlite::Result as Sqlite;
 

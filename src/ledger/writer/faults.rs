@@ -61,8 +61,8 @@ impl FindingWriter {
         alarms::mark_known(run.conn(), audited, last, |fault| is_stored(fault, &merged))
     }
 
-    /// Merges a batch with the ledger's rows, and gives its faults what only the ledger knows. With the `version` of Nomad,
-    /// this also saves the problems that `doctor` makes of the faults.
+    /// Merges a batch with the ledger's rows, and gives its faults what only the ledger knows. With the `version` of
+    /// Nomad, this also saves the problems that `doctor` makes of the faults.
     pub fn write(&mut self, run: &Run<'_>, batch: &mut FindingBatch<'_>, version: Option<Version>) -> Sqlite<()> {
         if !run.ranges.has_base {
             return Ok(());
@@ -128,7 +128,8 @@ impl FindingWriter {
 
 fn removal_warning(fault: &FaultRow) -> String {
     format!(
-        "removed a fault from the ledger: an earlier copy showed a wrong count of {} since entry {}, and this log does not",
+        "removed a fault from the ledger: an earlier copy showed a wrong count of {} since entry {}, and this log \
+         does not",
         job_name(&fault.job),
         fault.since.at.index
     )

@@ -1,5 +1,5 @@
-//! Decides for each range of indexes whether a run keeps, adds or replaces the ledger's rows. A *run* merges one copy of
-//! the log into the ledger.
+//! Decides for each range of indexes whether a run keeps, adds or replaces the ledger's rows. A *run* merges one copy
+//! of the log into the ledger.
 //!
 //! Counts are the same from every copy that can replay an entry, so they are only ever filled in. Acts have more detail
 //! if their copy began earlier. The copy with the older state supplies them, and then the one with the older first
@@ -68,7 +68,8 @@ pub(super) struct CopyRange {
     pub rank: CopyRank,
     /// The run replays the entries after this index.
     pub state: Index,
-    /// False if the copy is damaged or is replayed under other rules, so that its replay may be worse than the ledger's.
+    /// False if the copy is damaged or is replayed under other rules, so that its replay may be worse than the
+    /// ledger's.
     pub is_trusted: bool,
 }
 

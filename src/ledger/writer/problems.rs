@@ -136,8 +136,8 @@ impl ProblemWriter {
     pub fn write_observations(&mut self, run: &Run<'_>, observations: Observations) -> Sqlite<()> {
         self.revisions.rows.extend(observations.revisions);
         self.health.rows.extend(observations.health);
-        // The first call after a commit fills up the last blocks of revisions, because frequent commits would leave many
-        // tiny ones. Later calls are thousands of entries apart.
+        // The first call after a commit fills up the last blocks of revisions, because frequent commits would leave
+        // many tiny ones. Later calls are thousands of entries apart.
         let fills_blocks = self.revisions.replaced_through.is_none();
         let first = self.first_replaced(run, Unrecorded::Revisions);
         if let Some(due) = self.revisions.take_due(run, Unrecorded::Revisions, first, |revision| revision.at) {

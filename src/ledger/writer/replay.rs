@@ -1,7 +1,8 @@
 //! Follows a replay, and writes its entries and snapshots.
 //!
-//! Each entry is compared with the ledger's, and `decision.rs` then says which rows it adds or replaces. An entry without
-//! a state waits for the next snapshot, because only that shows whether this copy knows more than the ledger's did.
+//! Each entry is compared with the ledger's, and `decision.rs` then says which rows it adds or replaces. An entry
+//! without a state waits for the next snapshot, because only that shows whether this copy knows more than the ledger's
+//! did.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -155,8 +156,8 @@ impl LedgerWriter<'_> {
         Ok(self.specs.write_snapshot(&self.run, state)?)
     }
 
-    /// Writes the counts before a snapshot that the replay starts or continues from. The snapshot itself is written too,
-    /// unless the ledger's own rows lead there.
+    /// Writes the counts before a snapshot that the replay starts or continues from. The snapshot itself is written
+    /// too, unless the ledger's own rows lead there.
     fn write_state_after_gap(&mut self, state: &State, at: Position) -> Written {
         self.states.is_correcting = false;
         if self.run.ranges.end == self.run.ranges.base {

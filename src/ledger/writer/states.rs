@@ -1,7 +1,7 @@
 //! Saves the statuses and counts of jobs. It writes all of them at a snapshot, and then what each entry changes.
 //!
-//! Where no run has a state, the ledger can have *reconstructed* counts, which `reconstructed.rs` saves. A run that puts
-//! states into such a range displaces them, and they go on from the run's last state.
+//! Where no run has a state, the ledger can have *reconstructed* counts, which `reconstructed.rs` saves. A run that
+//! puts states into such a range displaces them, and they go on from the run's last state.
 
 use std::collections::BTreeMap;
 
@@ -109,7 +109,8 @@ impl StateWriter {
         let conn = run.conn();
         let at = restored.index;
         self.lead_to_snapshot(run, at)?;
-        // A restore skips several indexes only to get past the backup's. Otherwise this server missed entries before it.
+        // A restore skips several indexes only to get past the backup's. Otherwise this server missed entries before
+        // it.
         let is_ahead = restored.state.table_indexes().values().any(|index| *index > run.ranges.end);
         store::source::add_restore(conn, if is_ahead { run.ranges.end.next() } else { at }, at)?;
         store::snapshot::mark_as_restore(conn, at)?;

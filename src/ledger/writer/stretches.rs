@@ -1,8 +1,8 @@
-//! Saves job restarts and shortfalls. Each is a *stretch*: it sums up several entries, so later entries and other copies
-//! of the log can revise it.
+//! Saves job restarts and shortfalls. Each is a *stretch*: it sums up several entries, so later entries and other
+//! copies of the log can revise it.
 //!
-//! A run replaces a stored stretch only if it has seen all of it. Any other stored stretch is a *part*, to which the run
-//! joins what it finds. Each commit takes these steps for every job whose stretches can have changed:
+//! A run replaces a stored stretch only if it has seen all of it. Any other stored stretch is a *part*, to which the
+//! run joins what it finds. Each commit takes these steps for every job whose stretches can have changed:
 //!
 //! ```text
 //! stored parts + found stretches → the stretches that are due → the rows that differ

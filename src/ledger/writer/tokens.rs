@@ -128,8 +128,8 @@ impl<'r> TokenWriter<'r> {
         let conn = self.conn;
         let Some(owner) = store::token::owner_at(conn, reference, entry)? else { return Ok(()) };
         let is_accessor = reference == owner.accessor;
-        // The secret of a bootstrap token goes on waiting, because another copy can still show an ACL reset that gave it
-        // to a newer one.
+        // The secret of a bootstrap token goes on waiting, because another copy can still show an ACL reset that gave
+        // it to a newer one.
         if is_accessor || owner.name != BOOTSTRAP_TOKEN {
             store::token::remove_waiting(conn, reference, entry)?;
         }

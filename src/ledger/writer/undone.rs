@@ -6,10 +6,10 @@
 //!
 //! A log can meet such a rebuild in three ways:
 //!
-//! - It is the new cluster's, and has the restore. The ledger's entries after the backup are undone, and so are the log's
-//!   own entries before the restore.
-//! - It is the new cluster's, and has already lost the restore. The ledger's entries are undone from the first index that
-//!   the log has certainly used again.
+//! - It is the new cluster's, and has the restore. The ledger's entries after the backup are undone, and so are the
+//!   log's own entries before the restore.
+//! - It is the new cluster's, and has already lost the restore. The ledger's entries are undone from the first index
+//!   that the log has certainly used again.
 //! - It is the old cluster's, and the ledger has already followed the new one. Its entries after the backup are undone.
 
 use std::collections::BTreeSet;
@@ -91,7 +91,8 @@ impl RebuildWriter {
         store::source::add_restore(run.conn(), end_of_backup.next(), restore)
     }
 
-    /// Saves an entry of this log that is not part of the current history. Its acts follow, unless a copy had it before.
+    /// Saves an entry of this log that is not part of the current history. Its acts follow, unless a copy had it
+    /// before.
     pub fn write_entry(&mut self, run: &Run<'_>, entry: &LogEntry, outcome: &str) -> Sqlite<()> {
         let conn = run.conn();
         let row = entry.to_row(&run.copy.types, outcome, None);
@@ -127,8 +128,8 @@ fn restores_in(replay: &Replay, first: Index) -> Vec<Index> {
     candidates.into_iter().filter(|index| replay.evidence.restored_at(*index)).collect()
 }
 
-/// Returns true if a new cluster took the place of the ledger's with this restore. `before` has the log's entries before
-/// the restore, and `newest` is the ledger's last entry with a time.
+/// Returns true if a new cluster took the place of the ledger's with this restore. `before` has the log's entries
+/// before the restore, and `newest` is the ledger's last entry with a time.
 fn is_rebuilt_at(
     conn: &Connection,
     log: &dyn Log,
@@ -229,8 +230,8 @@ fn follow_unseen_restore(run: &mut Run<'_>, state: &State) -> Sqlite<()> {
     removal::undo(run, first, None, reason)
 }
 
-/// Returns the entries of a log that have the leader's time. A log that cannot be read has fewer, and the replay reports
-/// the error.
+/// Returns the entries of a log that have the leader's time. A log that cannot be read has fewer, and the replay
+/// reports the error.
 fn appended_entries(log: &dyn Log, indexes: RangeInclusive<Index>) -> Vec<AppendedEntry> {
     let mut entries = Vec::new();
     let _ = log.entries(indexes, &mut |record| {

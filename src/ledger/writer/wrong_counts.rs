@@ -1,4 +1,5 @@
-//! Keeps the problems of the check `wrong_count` in step with the stored faults, so that `doctor` says what `audit` says.
+//! Keeps the problems of the check `wrong_count` in step with the stored faults, so that `doctor` says what `audit`
+//! says.
 
 use rusqlite::{Connection, Result as Sqlite};
 
@@ -64,8 +65,8 @@ fn is_stored_alike(run: &Run<'_>, stored: &Problem, found: &Problem) -> bool {
     serde_json::to_string(&stored.as_stored()).ok() == serde_json::to_string(&found.as_stored()).ok()
 }
 
-/// Gives a problem what it keeps from its `earlier` row. It keeps its ID when its start moves. It also keeps its advice,
-/// unless this run has tried the remedy.
+/// Gives a problem what it keeps from its `earlier` row. It keeps its ID when its start moves. It also keeps its
+/// advice, unless this run has tried the remedy.
 fn keep_from(earlier: &Problem, problem: &mut Problem, fault: &FaultRow) {
     let id = earlier.clone().identified().id;
     if !earlier.id.is_empty() || id != problem.own_id() {

@@ -1,7 +1,7 @@
 //! Reads and writes job restarts and shortfalls. Each is a *stretch*, which sums up several entries.
 //!
-//! A stretch's latest facts are a row of `event`. Its earlier facts are rows of `event_revision`, each of which held from
-//! `known_idx` until the entry `until_idx` superseded it.
+//! A stretch's latest facts are a row of `event`. Its earlier facts are rows of `event_revision`, each of which held
+//! from `known_idx` until the entry `until_idx` superseded it.
 
 use rusqlite::{Connection, Result};
 
@@ -23,8 +23,8 @@ pub(crate) fn as_known_at(conn: &Connection, job: Option<&JobKey>, first: Index,
     Ok(rows)
 }
 
-/// Returns the stretches that reach past the index `base`, and the earlier restarts that had not ended for good by then.
-/// With `begun_by`, it skips those that begin after that entry.
+/// Returns the stretches that reach past the index `base`, and the earlier restarts that had not ended for good by
+/// then. With `begun_by`, it skips those that begin after that entry.
 pub(crate) fn unfinished_at(conn: &Connection, base: Index, begun_by: Option<Index>) -> Result<Vec<ActRow>> {
     let sql = format!(
         "SELECT {COLUMNS} FROM event WHERE until_idx > ?1 AND (?2 IS NULL OR idx <= ?2)

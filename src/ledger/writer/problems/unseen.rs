@@ -113,7 +113,8 @@ impl<'r> UnseenProblems<'r> {
         Ok(Some(ended))
     }
 
-    /// Returns true if the problem would still be open at the time of `entry`, had nothing happened since the run's end.
+    /// Returns true if the problem would still be open at the time of `entry`, had nothing happened since the run's
+    /// end.
     fn is_open_at(&mut self, problem: &Problem, entry: Index, run_end: Mark) -> Sqlite<bool> {
         // The bisection needs a time that never goes back, even in a gap.
         let then = store::times::last_mark_up_to(self.run.conn(), entry)?;

@@ -1,5 +1,5 @@
-//! Looks at a run's problems together with the ledger's ended ones, as a report would. One problem can turn out to be the
-//! cause of another, so that can change the causes on both sides.
+//! Looks at a run's problems together with the ledger's ended ones, as a report would. One problem can turn out to be
+//! the cause of another, so that can change the causes on both sides.
 
 use rusqlite::{Connection, Result as Sqlite};
 

@@ -1,7 +1,7 @@
 //! Works out the *stretches*, which are job restarts and shortfalls, that the ledger is to have for one job.
 //!
-//! A stored stretch that the run has not seen whole is a *part*. The run joins what it finds to the parts that belong to
-//! the same restart or shortfall. The result is the rows that are *due*.
+//! A stored stretch that the run has not seen whole is a *part*. The run joins what it finds to the parts that belong
+//! to the same restart or shortfall. The result is the rows that are *due*.
 
 use rusqlite::Result as Sqlite;
 

@@ -57,7 +57,8 @@ impl KnownStretch {
             || self.summary.restart().is_some_and(RestartSummary::may_go_on)
     }
 
-    /// Returns true if the run has seen all of this stored stretch, and knows it better. `found` has the run's stretches.
+    /// Returns true if the run has seen all of this stored stretch, and knows it better. `found` has the run's
+    /// stretches.
     pub fn is_replaced(&self, ranges: &RunRanges, found: &[KnownStretch]) -> bool {
         if !self.is_within(ranges) {
             return false;
@@ -71,8 +72,8 @@ impl KnownStretch {
             || rivals.iter().any(|rival| rival.rests_on_new_entries(ranges, self.first()))
     }
 
-    /// Returns true if this stretch was stored while it lasted, and the run no longer finds it in that form. The `rivals`
-    /// are the run's stretches that overlap it.
+    /// Returns true if this stretch was stored while it lasted, and the run no longer finds it in that form. The
+    /// `rivals` are the run's stretches that overlap it.
     fn is_outdated_by(&self, rivals: &[&KnownStretch]) -> bool {
         let is_unchanged = rivals
             .iter()
@@ -80,7 +81,8 @@ impl KnownStretch {
         self.lasts && !rivals.is_empty() && !is_unchanged
     }
 
-    /// Returns true if the run has supplied an entry after `after`, and this stretch got its facts no earlier than that.
+    /// Returns true if the run has supplied an entry after `after`, and this stretch got its facts no earlier than
+    /// that.
     fn rests_on_new_entries(&self, ranges: &RunRanges, after: Index) -> bool {
         match (ranges.supplied.first_after(after), self.known) {
             (Some(first_supplied), Some(known)) => first_supplied <= known,
