@@ -1,11 +1,11 @@
 //! Words a *stop* for a report. That is a time in which a job was stopped, purged or scaled to 0.
 
-use super::length::ReportLength;
+use super::length;
 use super::outline::ReportClock;
 use crate::cluster::acts::job_name;
 use crate::cluster::acts::operations::StopMethod;
 use crate::cluster::words::first_of;
-use crate::doctor::{JobStop, Mark};
+use crate::doctor::{JobStop, Length, Mark, Period};
 use crate::types::JobKey;
 
 /// A stop that the doctor saw in a state, or that only an entry shows.
@@ -16,6 +16,7 @@ pub(super) struct ReportStop {
     /// The groups that were scaled to 0, unless the evidence shows that the job has no others.
     pub groups: Vec<String>,
     pub at: Mark,
+    /// The name of the sender, if the evidence has it.
     pub by: Option<String>,
     /// False if the request may have had no effect.
     pub is_certain: bool,
@@ -26,7 +27,9 @@ pub(super) struct ReportStop {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StopEnd {
+    /// The job was started again at this moment.
     Started(Mark),
+    /// The job is still stopped at the end of the evidence.
     Open,
     /// The evidence does not show whether or when the job was started again.
     Unknown,
@@ -74,11 +77,11 @@ impl ReportStop {
         }
     }
 
-    fn length(&self, clock: ReportClock) -> ReportLength {
+    fn length(&self, clock: ReportClock) -> Length {
         match self.end {
-            StopEnd::Started(until) if !until.or_earlier => ReportLength::between(self.at, until),
-            StopEnd::Open => ReportLength::between(self.at, clock.today),
-            _ => ReportLength { nanos: 0, is_partial: true },
+            StopEnd::Started(until) => Period::new(self.at, Some(until), clock.today).length(),
+            StopEnd::Open => Period::new(self.at, None, clock.today).length(),
+            StopEnd::Unknown => Length::Unknown,
         }
     }
 
@@ -87,7 +90,7 @@ impl ReportStop {
         let verb = if self.is_certain { "was" } else { "may have been" };
         let by = self.by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
         let rest = match self.end {
-            StopEnd::Started(_) => format!("and was started again{}", self.length(clock).after("after")),
+            StopEnd::Started(_) => format!("and was started again{}", length::after("after", self.length(clock))),
             StopEnd::Open => "and has not been started again".to_owned(),
             StopEnd::Unknown => "for an unknown time".to_owned(),
         };
@@ -103,6 +106,7 @@ impl ReportStop {
         }
     }
 
+    /// Returns the cells of the stop's row in the table of impact. A stop leaves two columns of an outage empty.
     pub fn impact_row(&self, clock: ReportClock) -> [String; 8] {
         let to = match self.end {
             StopEnd::Started(until) => clock.time(until),
@@ -112,7 +116,7 @@ impl ReportStop {
         [
             job_name(&self.job),
             self.wanted.map(|wanted| format!("0 of {wanted}")).unwrap_or_default(),
-            self.length(clock).words(),
+            length::words(self.length(clock)),
             String::new(),
             clock.time(self.at),
             to,

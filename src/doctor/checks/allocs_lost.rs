@@ -5,10 +5,12 @@ use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AllocsLost {
+    /// How many allocations were lost.
     count: usize,
+    /// The names of their nodes.
     nodes: NameList,
-    /// The nodes are disconnected, so the allocations may still run.
-    pub is_disconnected: bool,
+    /// True if the nodes are only disconnected, so that the allocations may still run.
+    is_disconnected: bool,
 }
 
 impl Check for AllocsLost {
@@ -19,11 +21,21 @@ impl Check for AllocsLost {
             past: "lost allocations (not counting system jobs)",
         }),
         noun: Some("loss of allocations"),
+        family: CheckFamily::LostAllocations,
+        needs_nodes: true,
+        hides_downtime: true,
         ..CheckInfo::new("allocs_lost")
+    };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        // A system job belongs only on the nodes that are there.
+        // A system job does not belong on a node that is gone, so it loses nothing with it.
         let is_lost = |status: ClientStatus| status.is_out_of_contact() && !job.is_on_every_node();
         let lost = job.unsettled().iter().copied().filter(|alloc| is_lost(alloc.row.client_status()));
         // A replacement that waits for a template has a problem of its own.
@@ -43,9 +55,12 @@ impl Check for AllocsLost {
             // A job can forbid the replacement of a disconnected allocation, and then nothing waits for a node.
             let given_up: Vec<_> =
                 lost.iter().copied().filter(|alloc| alloc.row.client_status() == ClientStatus::Lost).collect();
-            let reaction = match first.row.client_status() {
-                ClientStatus::Disconnected => Some(NomadReaction::AwaitsClient),
-                _ => (!job.is_replaced(first) && job.tracked.unplaced.is_none()).then_some(NomadReaction::LeavesLost),
+            let reaction = if first.row.client_status() == ClientStatus::Disconnected {
+                Some(NomadReaction::AwaitsClient)
+            } else if !job.is_replaced(first) && job.tracked.unplaced.is_none() {
+                Some(NomadReaction::LeavesLost)
+            } else {
+                None
             };
             Diagnosis::new(first.tracked.changed, symptom)
                 .decided_by(reaction.and_then(|reaction| job.setting_of(first, reaction)))
@@ -62,5 +77,14 @@ impl Check for AllocsLost {
     fn words(&self, _: Tense) -> String {
         let verb = if self.is_disconnected { "lost contact with" } else { "lost" };
         format!("{verb} {} on {}", counted(self.count, "allocation"), self.nodes)
+    }
+}
+
+impl Symptom {
+    /// Notes that a client has returned with allocations that kept running, so they had only been out of contact.
+    pub fn note_allocs_ran_on(&mut self) {
+        if let Symptom::AllocsLost(lost) = self {
+            lost.is_disconnected = true;
+        }
     }
 }

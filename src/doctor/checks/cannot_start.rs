@@ -5,7 +5,7 @@ use super::*;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CannotStart {
     failure: FailedTaskFacts,
-    pub(super) scope: FailureScope,
+    scope: FailureScope,
 }
 
 impl Check for CannotStart {
@@ -16,17 +16,21 @@ impl Check for CannotStart {
         has_answer_in_reason: true,
         ..CheckInfo::new("cannot_start")
     };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let tasks: Vec<_> =
             job.failing_tasks().iter().copied().filter(|failing| failing.run.failure.is_at_start()).collect();
         let first = *tasks.first()?;
         found(move || {
-            job.diagnose_failures(
-                first,
-                &tasks,
-                CannotStart { failure: first.facts(), scope: job.scope_of(first, &tasks) },
-            )
+            let symptom = CannotStart { failure: first.facts(), scope: job.scope_of(first, &tasks) };
+            job.diagnose_failures(first, &tasks, symptom)
         })
     }
 
@@ -36,5 +40,13 @@ impl Check for CannotStart {
 
     fn failure(&self) -> Option<&FailedTaskFacts> {
         Some(&self.failure)
+    }
+
+    fn scope(&self) -> Option<&FailureScope> {
+        Some(&self.scope)
+    }
+
+    fn scope_mut(&mut self) -> Option<&mut FailureScope> {
+        Some(&mut self.scope)
     }
 }

@@ -12,12 +12,20 @@ impl Check for CheckFailing {
         plural: Some(PluralPhrase { present: "fail a health check", past: "failed a health check" }),
         ..CheckInfo::new("check_failing")
     };
+    const GATE: GateRole = GateRole::JudgedByAllocations;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let allocs: Vec<_> = job.failing_checks().filter(|alloc| job.is_group_short(*alloc)).collect();
         let first = *allocs.first()?;
         let check = UnsoundCheck::of(job, &allocs)?;
         found(move || {
+            // An allocation that passed its deployment stays healthy for Nomad, which a setting explains.
             let healthy = allocs.iter().find(|alloc| check.kind.is_about_job() && alloc.is_healthy() == Some(true));
             job.diagnose_checks(first, &allocs, CheckFailing(check))
                 .effect(SymptomEffect::Stuck)

@@ -11,7 +11,7 @@ pub struct CheckWarning {
     check: UnsoundCheck,
     /// Set if the check fails in new allocations that still have time, and none of their version and group passes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub new_version: Option<u64>,
+    new_version: Option<u64>,
     /// The group of those new allocations, if the job has several.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     group: Option<String>,
@@ -23,9 +23,18 @@ impl Check for CheckWarning {
         plural: Some(PluralPhrase { present: "do not pass a health check", past: "did not pass a health check" }),
         ..CheckInfo::new("check_warning")
     };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+        // Only a running cluster has the results of health checks.
         job.cluster.health.live_checks.as_ref()?;
+        // The check `check_failing` reports a failure in a group that is short of allocations.
         let is_minor = |alloc: &CheckedAlloc<'e>| match alloc.tracked.check_health {
             CheckHealth::Starting | CheckHealth::Doubtful => false,
             CheckHealth::Failing => alloc.tracked.phase == Some(AllocPhase::Failing) && !job.is_group_short(*alloc),
@@ -63,6 +72,13 @@ impl Check for CheckWarning {
     }
 }
 
+impl Symptom {
+    /// Returns true if a new version, which still has time, does not pass a health check.
+    pub fn is_early_check_failure(&self) -> bool {
+        matches!(self, Symptom::CheckWarning(warning) if warning.new_version.is_some())
+    }
+}
+
 /// Returns the new allocations that fail a check, unless another of their version and group passes or may pass it.
 fn failing_in_new_version<'e>(job: &CheckedJob<'e>) -> Vec<CheckedAlloc<'e>> {
     // The failure of a task says more than the check that fails with it.
@@ -73,14 +89,18 @@ fn failing_in_new_version<'e>(job: &CheckedJob<'e>) -> Vec<CheckedAlloc<'e>> {
     let (mut new, others): (Vec<_>, Vec<_>) =
         current.partition(|alloc| alloc.tracked.check_health == CheckHealth::Starting);
     new.retain(|alloc| {
-        let worst = job.check_results(*alloc).and_then(|checks| checks.unsound().next());
-        // Consul calls a check critical before it has run.
-        let has_had_time =
-            alloc.tracked.running_since().is_some_and(|at| job.cluster.has_passed(TIME_TO_PASS_CHECKS, at));
-        worst.is_some_and(|check| {
-            check.is_fatal() && (has_had_time || check.http_code.is_some() || !check.response.is_empty())
-        }) && !has_failing_task(alloc)
-            && others.iter().all(|other| other.row.task_group != alloc.row.task_group)
+        let is_alone = others.iter().all(|other| other.row.task_group != alloc.row.task_group);
+        has_failed_check(job, *alloc) && !has_failing_task(alloc) && is_alone
     });
     new
+}
+
+/// Returns true if a health check of a new allocation has run and failed. Consul also calls a check critical before it
+/// has run, so that needs an answer or enough time.
+fn has_failed_check<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> bool {
+    let worst = job.check_results(alloc).and_then(|checks| checks.unsound().next());
+    let has_had_time = alloc.tracked.running_since().is_some_and(|at| job.cluster.has_passed(TIME_TO_PASS_CHECKS, at));
+    worst.is_some_and(|check| {
+        check.is_fatal() && (has_had_time || check.http_code.is_some() || !check.response.is_empty())
+    })
 }

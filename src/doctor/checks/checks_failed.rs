@@ -4,6 +4,7 @@ use super::*;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ChecksFailed {
+    /// The short IDs of the allocations.
     allocs: NameList,
     /// The nodes on which a system job has the symptom.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -18,6 +19,13 @@ impl Check for ChecksFailed {
             past: "failed their health checks",
         }),
         ..CheckInfo::new("checks_failed")
+    };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -9,6 +9,7 @@ const FREQUENT: usize = 3;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FrequentRollbacks {
     count: usize,
+    /// The time from the first rollback to the last.
     nanos: i64,
     /// The last version that was rolled back.
     version: u64,
@@ -18,6 +19,13 @@ impl Check for FrequentRollbacks {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "keep being rolled back", past: "kept being rolled back" }),
         ..CheckInfo::new("frequent_rollbacks")
+    };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::AtLastEvent,
+        ending: Ending::WithSigns(|_| vec![EndingSign::VersionAccepted, EndingSign::JobStopped, EndingSign::Gap]),
+        reload: None,
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -29,8 +37,9 @@ impl Check for FrequentRollbacks {
         found(move || {
             let symptom = FrequentRollbacks { count: series.count, nanos: series.span(), version: rollbacks.version };
             let mut deployments = job.deployments().into_iter();
-            let first = deployments
-                .find(|one| one.status() == DeploymentStatus::Failed && one.indexes.modify >= series.first.index);
+            let first = deployments.find(|deployment| {
+                deployment.status() == DeploymentStatus::Failed && deployment.indexes.modify >= series.first.index
+            });
             Diagnosis::new(series.first, symptom)
                 .magnitude(series.count)
                 .last_seen(series.last)

@@ -4,6 +4,7 @@ use super::*;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct GroupReplaced {
+    /// The former name of the group.
     old: String,
     new: String,
 }
@@ -14,6 +15,13 @@ impl Check for GroupReplaced {
         noun: Some("replacement of the group"),
         family: CheckFamily::Replacement,
         ..CheckInfo::new("group_replaced")
+    };
+    const GATE: GateRole = GateRole::OnlyNewErrors;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

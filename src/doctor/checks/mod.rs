@@ -8,6 +8,7 @@ mod check_failing;
 mod check_warning;
 mod checks_failed;
 mod claim_stuck;
+mod continuity;
 mod crash_loop;
 mod deployment_failed;
 mod deployment_paused;
@@ -24,6 +25,7 @@ mod frequent_rollbacks;
 mod group_replaced;
 mod info;
 mod interrupted;
+mod key_not_in_keystore;
 mod launches_blocked;
 pub mod launches_missed;
 mod misplaced;
@@ -33,6 +35,7 @@ mod node_down;
 mod node_flapping;
 mod node_id_shared;
 mod node_ineligible;
+mod peers_json_unusable;
 mod plugin_unhealthy;
 mod preempted;
 mod registration_rejected;
@@ -42,6 +45,7 @@ mod runs_failing;
 mod schedule_unreadable;
 mod scheduler_paused;
 mod service_unregistered;
+mod snapshots_failing;
 mod stale_service;
 mod still_running;
 mod stopped_in_bulk;
@@ -65,8 +69,9 @@ use crate::cluster::health::runs::FailedTaskFacts;
 use crate::cluster::health::thresholds::*;
 use crate::cluster::words::{Tense, counted, time_span};
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
-use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob, RunningCopies};
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob, OpenProblems, RunningCopies};
 use crate::doctor::cluster::nodes;
+use crate::doctor::cluster::tracker::Tracker;
 use crate::doctor::cluster::tracker::tokens::TrackedToken;
 use crate::doctor::cluster::view::{CheckedNode, CheckedObject, ClusterView};
 use crate::doctor::settings::NomadReaction;
@@ -76,12 +81,13 @@ use crate::doctor::types::name_list::NameList;
 use crate::doctor::types::shared_error::SharedError;
 use crate::doctor::types::terms::ProblemObject;
 use crate::doctor::types::wording::{SymptomPhrase, Wording};
+use crate::evidence::server_files::ServerFiles;
 use crate::fsm::table::{RowKey, TableRow};
-use crate::types::JobKey;
+use crate::types::{Index, JobKey};
 use answer::diagnosis::{Diagnosis, LazyDiagnosis, found};
-pub(crate) use eval_flood::EvalFlood;
-pub(crate) use info::{CheckFamily, CheckInfo, CheckRank, CheckRole, HidingTime, PluralPhrase};
-pub(crate) use scheduler_paused::SchedulerPaused;
+pub(crate) use continuity::{Continuity, EndInGap, Ending, EndingSign, HidingTime, RecordedSymptom, UnseenSymptom};
+pub(crate) use info::{CheckFamily, CheckInfo, CheckRank, CheckRole, GateRole, PluralPhrase, Silence};
+pub(crate) use runs_failing::FailedRunCount;
 use support::failures::FailureScope;
 
 /// A check looks for one symptom. The type that implements it holds the facts of that symptom, which ledgers store.
@@ -91,6 +97,8 @@ use support::failures::FailureScope;
 /// health or in the tracker. They run after every entry that touches an object, so slow work belongs inside [`found`].
 trait Check {
     const INFO: CheckInfo;
+    const GATE: GateRole;
+    const CONTINUITY: Continuity;
 
     /// What stands between the words and the reason when they form one sentence.
     const BEFORE_REASON: &'static str = ": ";
@@ -107,6 +115,47 @@ trait Check {
     fn failure(&self) -> Option<&FailedTaskFacts> {
         None
     }
+
+    /// Returns which allocations have the failure, and when they are tried again, if the symptom says that.
+    fn scope(&self) -> Option<&FailureScope> {
+        None
+    }
+
+    fn scope_mut(&mut self) -> Option<&mut FailureScope> {
+        None
+    }
+
+    /// Returns how many evaluations wait for the scheduler, if the symptom says that. The number changes with nearly
+    /// every entry, so a ledger stores it apart from the other facts.
+    fn backlog(&self) -> Option<usize> {
+        None
+    }
+
+    fn set_backlog(&mut self, _evals: usize) {}
+
+    /// Returns the jobs that provide the broken object, such as a plugin. The answer about each of them has the problem.
+    fn providing_jobs(&self, _is_ended_warning: bool) -> &[JobKey] {
+        &[]
+    }
+
+    /// Completes the facts of a job's symptom that began at `since`, when the check no longer finds it.
+    fn note_end(&mut self, _job: &JobKey, _since: Mark, _cluster: &ClusterView<'_>) {}
+
+    /// Returns true if garbage collection before the replay's first state can have hidden a start before `since`.
+    fn may_have_begun_unseen(_job: &CheckedJob<'_>, _since: Mark) -> bool {
+        false
+    }
+
+    /// Returns true if the problem of a node or of the servers stays open after garbage collection has removed its symptom.
+    fn outlasts_collection(_cluster: &ClusterView<'_>) -> bool {
+        false
+    }
+
+    /// Tells the next examination of a job that this check has had a problem of its own open since a moment.
+    fn note_open_problem(_open: &mut OpenProblems, _since: Mark) {}
+
+    /// Tells the next examination of a job that its current or last outage got this check's symptom at an entry.
+    fn note_stage_of_outage(_open: &mut OpenProblems, _start: Index) {}
 
     fn job<'e>(_job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         None
@@ -133,6 +182,21 @@ trait Check {
         None
     }
 
+    /// The files have no history, so this runs only after the server's last entry.
+    fn server_files<'e>(_files: &'e ServerFiles, _cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
+        None
+    }
+
+    /// Returns false if the copy lacks what the check needs to see. An open problem then stays open.
+    fn can_judge_files(_files: &ServerFiles) -> bool {
+        true
+    }
+
+    /// Returns a remark on files that are not a problem, as a sentence without a full stop.
+    fn note_on_files(_files: &ServerFiles) -> Option<String> {
+        None
+    }
+
     /// A check overrides this if it also looks at jobs that were purged or collected.
     fn run<'e>(object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         match object {
@@ -143,6 +207,7 @@ trait Check {
             CheckedObject::Row(key, row) => Self::row(key, row, cluster),
             CheckedObject::Token(token) => Self::token(token, cluster),
             CheckedObject::Servers => Self::servers(cluster),
+            CheckedObject::ServerFiles(files) => Self::server_files(files, cluster),
         }
     }
 
@@ -181,22 +246,53 @@ macro_rules! checks {
             }
         })*
 
+        /// These functions forward to the item of [`Check`] that has the same name.
         impl CheckId {
             pub const ALL: &[CheckId] = &[$(CheckId::$check,)*];
 
             pub fn info(self) -> &'static CheckInfo {
-                match self {
-                    $(CheckId::$check => &<$module::$check as Check>::INFO,)*
-                }
+                match self { $(CheckId::$check => &$module::$check::INFO,)* }
+            }
+
+            #[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only a running cluster has a gate"))]
+            pub fn gate(self) -> GateRole {
+                match self { $(CheckId::$check => $module::$check::GATE,)* }
+            }
+
+            pub fn continuity(self) -> &'static Continuity {
+                match self { $(CheckId::$check => &$module::$check::CONTINUITY,)* }
             }
 
             pub fn run<'e>(self, object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
-                match self {
-                    $(CheckId::$check => <$module::$check as Check>::run(object, cluster),)*
-                }
+                match self { $(CheckId::$check => $module::$check::run(object, cluster),)* }
+            }
+
+            pub fn may_have_begun_unseen(self, job: &CheckedJob<'_>, since: Mark) -> bool {
+                match self { $(CheckId::$check => $module::$check::may_have_begun_unseen(job, since),)* }
+            }
+
+            pub fn outlasts_collection(self, cluster: &ClusterView<'_>) -> bool {
+                match self { $(CheckId::$check => $module::$check::outlasts_collection(cluster),)* }
+            }
+
+            pub fn can_judge_files(self, files: &ServerFiles) -> bool {
+                match self { $(CheckId::$check => $module::$check::can_judge_files(files),)* }
+            }
+
+            pub fn note_on_files(self, files: &ServerFiles) -> Option<String> {
+                match self { $(CheckId::$check => $module::$check::note_on_files(files),)* }
+            }
+
+            pub fn note_open_problem(self, open: &mut OpenProblems, since: Mark) {
+                match self { $(CheckId::$check => $module::$check::note_open_problem(open, since),)* }
+            }
+
+            pub fn note_stage_of_outage(self, open: &mut OpenProblems, start: Index) {
+                match self { $(CheckId::$check => $module::$check::note_stage_of_outage(open, start),)* }
             }
         }
 
+        /// These functions forward to the method of [`Check`] that has the same name.
         impl Symptom {
             pub fn check(&self) -> CheckId {
                 match self {
@@ -213,10 +309,34 @@ macro_rules! checks {
             }
 
             pub fn failure(&self) -> Option<&FailedTaskFacts> {
+                match self { $(Symptom::$check(facts) => facts.failure(),)* Symptom::Older(_) => None }
+            }
+
+            pub fn scope(&self) -> Option<&FailureScope> {
+                match self { $(Symptom::$check(facts) => facts.scope(),)* Symptom::Older(_) => None }
+            }
+
+            pub fn scope_mut(&mut self) -> Option<&mut FailureScope> {
+                match self { $(Symptom::$check(facts) => facts.scope_mut(),)* Symptom::Older(_) => None }
+            }
+
+            pub fn backlog(&self) -> Option<usize> {
+                match self { $(Symptom::$check(facts) => facts.backlog(),)* Symptom::Older(_) => None }
+            }
+
+            pub fn set_backlog(&mut self, evals: usize) {
+                match self { $(Symptom::$check(facts) => facts.set_backlog(evals),)* Symptom::Older(_) => {} }
+            }
+
+            pub fn providing_jobs(&self, is_ended_warning: bool) -> &[JobKey] {
                 match self {
-                    $(Symptom::$check(facts) => facts.failure(),)*
-                    Symptom::Older(_) => None,
+                    $(Symptom::$check(facts) => facts.providing_jobs(is_ended_warning),)*
+                    Symptom::Older(_) => &[],
                 }
+            }
+
+            pub fn note_end(&mut self, job: &JobKey, since: Mark, cluster: &ClusterView<'_>) {
+                match self { $(Symptom::$check(facts) => facts.note_end(job, since, cluster),)* Symptom::Older(_) => {} }
             }
         }
     };
@@ -254,6 +374,7 @@ checks! {
     frequent_elections::FrequentElections,
     frequent_restarts::FrequentRestarts,
     frequent_rollbacks::FrequentRollbacks,
+    key_not_in_keystore::KeyNotInKeystore,
     launches_blocked::LaunchesBlocked,
     launches_missed::LaunchesMissed,
     misplaced::Misplaced,
@@ -263,12 +384,14 @@ checks! {
     node_flapping::NodeFlapping,
     node_id_shared::NodeIdShared,
     node_ineligible::NodeIneligible,
+    peers_json_unusable::PeersJsonUnusable,
     plugin_unhealthy::PluginUnhealthy,
     registration_rejected::RegistrationRejected,
     runs_failing::RunsFailing,
     schedule_unreadable::ScheduleUnreadable,
     scheduler_paused::SchedulerPaused,
     service_unregistered::ServiceUnregistered,
+    snapshots_failing::SnapshotsFailing,
     stale_service::StaleService,
     still_running::StillRunning,
     stopped_in_bulk::StoppedInBulk,
@@ -279,30 +402,20 @@ checks! {
 }
 
 impl Symptom {
-    /// Returns which allocations have the symptom, and when they are tried again, if the symptom is a failure.
-    pub fn scope(&self) -> Option<&FailureScope> {
-        match self {
-            Symptom::CannotStart(facts) => Some(&facts.scope),
-            Symptom::CrashLoop(facts) => Some(&facts.scope),
-            Symptom::TaskFailed(facts) => Some(&facts.scope),
-            _ => None,
-        }
-    }
-
-    pub fn scope_mut(&mut self) -> Option<&mut FailureScope> {
-        match self {
-            Symptom::CannotStart(facts) => Some(&mut facts.scope),
-            Symptom::CrashLoop(facts) => Some(&mut facts.scope),
-            Symptom::TaskFailed(facts) => Some(&mut facts.scope),
-            _ => None,
-        }
+    /// Returns true if an older release stored the symptom as a sentence, so that it has no facts.
+    pub fn is_older(&self) -> bool {
+        matches!(self, Symptom::Older(_))
     }
 }
 
 impl CheckId {
-    /// `None` for `wrong_count`, and for a check of a later release.
-    pub fn named(name: &str) -> Option<Self> {
-        CheckId::ALL.iter().copied().find(|check| check.name() == name)
+    pub fn of_family(family: CheckFamily) -> impl Iterator<Item = CheckId> {
+        CheckId::ALL.iter().copied().filter(move |check| check.info().family == family)
+    }
+
+    /// Returns a noun for the symptom, such as `failed placement` for `unplaceable`.
+    pub fn noun(self) -> String {
+        self.info().noun.map_or_else(|| self.name().replace('_', " "), str::to_owned)
     }
 
     pub fn is_replacement(self) -> bool {

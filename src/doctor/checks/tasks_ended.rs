@@ -8,14 +8,23 @@ use crate::cluster::health::joint_exits::JointExit;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TasksEnded {
+    /// How many allocations had a task that ended.
     allocs: usize,
-    pub jobs: Vec<JobKey>,
+    jobs: Vec<JobKey>,
 }
 
 impl Check for TasksEnded {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "had their tasks end together", past: "had their tasks end together" }),
+        describes_tasks: true,
         ..CheckInfo::new("tasks_ended")
+    };
+    const GATE: GateRole = GateRole::NotAboutJobs;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -30,6 +39,7 @@ impl Check for TasksEnded {
             allocs.whole_since != Some(cluster.now)
                 && allocs.short_since().is_none_or(|since| since.index > exit.last.index)
         };
+        // The problem ends early if all these jobs work again.
         if cluster.has_passed(REPORT_DELAY, exit.last) && exit.jobs.iter().all(has_recovered) {
             return None;
         }
@@ -57,12 +67,20 @@ impl Check for TasksEnded {
     }
 }
 
-/// Jobs that fail on several nodes at once show a fault of something that they need, and not of those nodes.
-fn is_same_event(own: &JointExit, other: &JointExit) -> bool {
+impl Symptom {
+    /// Returns the jobs whose tasks ended together on a node. The list is empty for any other symptom.
+    pub fn jobs_in_joint_exit(&self) -> &[JobKey] {
+        if let Symptom::TasksEnded(ended) = self { &ended.jobs } else { &[] }
+    }
+}
+
+/// Returns true if the same jobs failed on another node at the same time. That shows a fault of something that they
+/// need, and not of those nodes.
+fn is_same_event(exit: &JointExit, other: &JointExit) -> bool {
     // A single job can exit with 0 as a part of its work.
     let fewest_jobs = if other.has_failure { 1 } else { 2 };
-    own.first.elapsed(other.first).is_some_and(|apart| apart.abs() <= JOINT_EXIT)
-        && own.jobs.intersection(&other.jobs).count() >= fewest_jobs
+    exit.first.elapsed(other.first).is_some_and(|apart| apart.abs() <= JOINT_EXIT)
+        && exit.jobs.intersection(&other.jobs).count() >= fewest_jobs
 }
 
 /// Returns true if a service that the job names had just failed or changed. A fault of the node can end the provider's
@@ -71,7 +89,7 @@ fn follows_provider<'e>(job: &JobKey, exit: &JointExit, cluster: &'e ClusterView
     let Some(row) = cluster.state.job(job) else { return false };
     let allocs = exit.allocs.iter().filter_map(|id| cluster.alloc(id)).filter(|alloc| alloc.row.job_key == *job);
     let mut failures = allocs.flat_map(CheckedAlloc::failures);
-    let has_own_error = exit.has_failure
+    let has_exited_with_error = exit.has_failure
         && failures.all(|failing| matches!(failing.run.issue, TaskIssue::Exit { code: 1..128, signal: 0 }));
     let was_disturbed = |provider: &&Provider| {
         let outage = cluster.health.job(&provider.job).timeline.outage();
@@ -91,6 +109,6 @@ fn follows_provider<'e>(job: &JobKey, exit: &JointExit, cluster: &'e ClusterView
         // The first exit can be that of an unrelated job, from before the service went down.
         was_down(exit.first)
             || was_down(exit.last)
-            || (has_own_error && !providers.is_empty() && providers.iter().all(was_disturbed))
+            || (has_exited_with_error && !providers.is_empty() && providers.iter().all(was_disturbed))
     })
 }

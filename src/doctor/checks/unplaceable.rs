@@ -28,7 +28,17 @@ impl Check for Unplaceable {
         quotes_nodes: true,
         noun: Some("failed placement"),
         has_answer_in_reason: true,
+        family: CheckFamily::FailedPlacement,
+        needs_nodes: true,
+        has_only_reason_in_history: true,
         ..CheckInfo::new("unplaceable")
+    };
+    const GATE: GateRole = GateRole::Shortfall;
+    const CONTINUITY: Continuity = Continuity {
+        hiding_time: HidingTime::Unknown,
+        end_in_gap: EndInGap::Within,
+        ending: Ending::WithSymptom,
+        reload: None,
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -44,6 +54,28 @@ impl Check for Unplaceable {
 
     fn reason(&self, wording: Wording) -> Option<String> {
         Some(self.obstacles.words(wording)).filter(|words| !words.is_empty())
+    }
+
+    fn may_have_begun_unseen(job: &CheckedJob<'_>, since: Mark) -> bool {
+        let cluster = job.cluster;
+        let first_state = cluster.health.replayed_from;
+        let outage = job.tracked.timeline.ongoing_outage(cluster.now);
+        let was_already_short = outage.is_some_and(|outage| outage.since.or_earlier);
+        // A new version fails in an evaluation of its own, but the version before it may have found no node either.
+        if was_already_short && cluster.has_seen_all_since(since.index) && job.row.job_modify_index > first_state.index
+        {
+            return true;
+        }
+        let earlier_failure = job.tracked.unplaced.as_ref().and_then(|unplaced| unplaced.earlier_failure);
+        earlier_failure.is_some_and(|entry| !cluster.has_seen_all_since(entry))
+            && since.is_within(UNRELATED_FAILURES, first_state)
+    }
+}
+
+impl Symptom {
+    /// Returns the facts of a failed placement.
+    pub fn as_unplaceable(&self) -> Option<&Unplaceable> {
+        if let Symptom::Unplaceable(facts) = self { Some(facts) } else { None }
     }
 }
 
@@ -64,29 +96,28 @@ impl Unplaceable {
 
 /// A sysbatch run that found no node is dead and is never tried again, so the success of a later run ends its problem.
 fn is_outdated_run(job: &CheckedJob<'_>) -> bool {
-    job.is_on_every_node()
-        && job.row.status() == JobStatus::Dead
-        && job
-            .row
-            .parent()
-            .is_some_and(|parent| job.cluster.health.job(&parent).runs().last_success > job.row.indexes.create)
+    let has_later_success = |parent| job.cluster.health.job(&parent).runs().last_success > job.row.indexes.create;
+    job.is_on_every_node() && job.row.status() == JobStatus::Dead && job.row.parent().is_some_and(has_later_success)
 }
 
+/// Finds a placement that an evaluation has reported as failed.
 fn refused<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
     let unplaced = job.tracked.unplaced.as_ref()?;
     let cluster = job.cluster;
-    let last = unplaced.last.index;
+    let last_refusal = unplaced.last.index;
     let eval = job.refusing_eval()?;
     let groups = move || job.groups_refused_by(eval);
     // An evaluation reports no failure during a pause, because it does not try to place anything.
     let is_paused_midway = || {
         !job.tracked.allocs.outdated.is_empty()
-            && job.current_deployment().is_some_and(|last| last.status() == DeploymentStatus::Paused)
+            && job.current_deployment().is_some_and(|deployment| deployment.status() == DeploymentStatus::Paused)
     };
+    // A later evaluation has reported no failure, but it has placed nothing either, and the job still lacks
+    // allocations.
     let is_given_up = || {
         job.is_service()
-            && job.row.job_modify_index < last
-            && job.tracked.allocs.last_placed < last
+            && job.row.job_modify_index < last_refusal
+            && job.tracked.allocs.last_placed < last_refusal
             && (job.unplaced_group().is_some() || is_paused_midway())
     };
     // Constraints are how a system job chooses its nodes. They do not explain why it lacks a node that fits.
@@ -106,6 +137,7 @@ fn refused<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
     found(move || {
         let groups = groups();
         let siblings = job.row.parent().and_then(|parent| cluster.state.summary(&parent)?.children);
+        // A run that only waits for the room of other runs is in a queue.
         let is_queued =
             groups.iter().all(UnplacedGroup::lacks_room) && siblings.is_some_and(|others| others.running > 0);
         let since = unplaced.since;
@@ -120,6 +152,7 @@ fn refused<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         };
         let closest = groups.first().and_then(|group| group.obstacles.first());
         let reason = closest.map(|obstacle| obstacle.without_counts(Tense::Past)).unwrap_or_default();
+        // A canary needs room beside the old allocations, which a setting explains.
         let with_canary = groups
             .iter()
             .filter(|group| job.lacks_canary(&group.name) && RefusedGroup::of(job, group).is_crowded_out());

@@ -18,24 +18,26 @@ use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::{ChangeSource, ClusterView};
 use crate::doctor::problems::ending::ProblemEnding;
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use decision::{EndingCandidate, EndingEvidence, EndingSituation, decide};
 
 /// A problem that the doctor is closing.
 #[derive(Clone, Copy)]
 struct EndedProblem<'e> {
-    problem: &'e Problem,
+    problem: &'e ProblemRecord,
+    /// When the problem ended.
     until: Mark,
     cluster: &'e ClusterView<'e>,
 }
 
 impl EndedProblem<'_> {
+    /// Returns the check of each symptom that the problem has had.
     fn checks(self) -> impl Iterator<Item = CheckId> {
         self.problem.stage_facts().map(|stage| stage.symptom.check())
     }
 
     fn has_stage(self, check: CheckId) -> bool {
-        self.checks().any(|own| own == check)
+        self.checks().any(|stage| stage == check)
     }
 
     /// Returns true if a moment is after the problem's start and its cause, and not after its end.
@@ -53,7 +55,7 @@ impl CheckedJob<'_> {
 
 /// Returns `None` if the evidence does not show how the problem ended. `target` is the last object that had it.
 pub fn ending_of<'e>(
-    problem: &'e Problem,
+    problem: &'e ProblemRecord,
     target: &CheckTarget,
     cluster: &'e ClusterView<'e>,
 ) -> Option<ProblemEnding> {
@@ -63,10 +65,11 @@ pub fn ending_of<'e>(
         (ChangeSource::Snapshot, _) => return None,
         (ChangeSource::Restore, _) => {
             let restore = cluster.event(cluster.now, ChangedObject::Cluster, ActChange::Restored);
-            situation.candidates.push(EndingCandidate::new(restore, EndingEvidence::SetState));
-            situation.candidates.retain(|restore| ended.covers(restore.act.at()));
+            if ended.covers(restore.at()) {
+                situation.candidates.push(EndingCandidate::new(restore, EndingEvidence::SetState));
+            }
         }
-        (_, CheckTarget::Job(key)) => match cluster.job_removal(key) {
+        (_, CheckTarget::Job(key)) => match objects::last_removal(cluster, key) {
             Some(removal)
                 if removal.index > problem.since.index && (problem.is_outage() || ended.covers(removal.at())) =>
             {

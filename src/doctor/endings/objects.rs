@@ -8,8 +8,10 @@ use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
 use crate::doctor::cluster::nodes::{self, KnownNode};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::versions::VersionHistory;
+use crate::doctor::cluster::view::ClusterView;
 use crate::fsm::id::Id;
 use crate::fsm::table::{RowKey, TableName};
+use crate::types::JobKey;
 
 /// Proposes the act whose own entry ended the problem of a node, a variable or the scheduler.
 pub fn of_target(ended: EndedProblem<'_>, target: &CheckTarget) -> Option<EndingCandidate> {
@@ -28,13 +30,22 @@ pub fn of_target(ended: EndedProblem<'_>, target: &CheckTarget) -> Option<Ending
     (act.index == ended.until.index).then(|| EndingCandidate::new(act, evidence))
 }
 
+/// Returns the purge of a job that is gone, or the stop of one that is not.
+pub fn last_removal(cluster: &ClusterView<'_>, job: &JobKey) -> Option<KnownAct> {
+    match cluster.state.job(job) {
+        Some(_) => cluster.job_removal(job),
+        None => cluster.deletion(&ActTarget::Job(job.clone()), ChangedObject::Job(job.clone())),
+    }
+}
+
+/// Returns the last act on an object while the problem was open.
 pub fn last_act(ended: EndedProblem<'_>, object: &ChangedObject) -> Option<KnownAct> {
     let cluster = ended.cluster;
     let target = match object {
         ChangedObject::Job(key) => {
             let version =
                 || VersionHistory::of(cluster, key).until(ended.until.index).next().map(super::versions::act_of);
-            return cluster.job_removal(key).or_else(version).filter(|act| ended.covers(act.at()));
+            return last_removal(cluster, key).or_else(version).filter(|act| ended.covers(act.at()));
         }
         ChangedObject::Node { id, .. } => return on_node(ended, cluster.node(&Id::new(id))?.into()),
         ChangedObject::Variable(key) => ActTarget::Variable(key.clone()),
@@ -58,17 +69,21 @@ pub fn on_node(ended: EndedProblem<'_>, node: KnownNode<'_>) -> Option<KnownAct>
     acts.filter(|act| ended.covers(act.at())).max_by_key(|act| act.index)
 }
 
+/// Returns the last act by which the node joined, came back, became eligible or had its drain ended.
 fn arrival(node: KnownNode<'_>) -> Option<KnownAct> {
-    let turn = node.tracked.last_arrival()?;
-    let change = match turn.kind {
+    let transition = node.tracked.last_arrival()?;
+    let change = match transition.kind {
         NodeTransitionKind::Joined => ActChange::Created,
         NodeTransitionKind::Returned => ActChange::Returned,
         NodeTransitionKind::MadeEligible => ActChange::MadeEligible,
         _ if node.cluster.state.node(node.id)?.drain.is_none() => ActChange::DrainEnded,
         _ => return None,
     };
-    let request = node.cluster.health.acts.at(&ActTarget::Node(node.id.clone()), turn.at.index);
-    let at =
-        if turn.at.index == node.cluster.now.index { node.cluster.now } else { request.map_or(turn.at, |act| act.at) };
+    let request = node.cluster.health.acts.at(&ActTarget::Node(node.id.clone()), transition.at.index);
+    let at = if transition.at.index == node.cluster.now.index {
+        node.cluster.now
+    } else {
+        request.map_or(transition.at, |act| act.at)
+    };
     Some(node.cluster.act(at, request.and_then(|act| act.by.as_ref()), node.object(), change))
 }

@@ -1,7 +1,11 @@
 //! Opens a problem when a check finds its symptom, and closes it when the symptom is gone.
 //!
-//! All symptoms of a job's own allocations belong to one problem, and so does a deployment that fails meanwhile. The
-//! problem stays open for as long as the record of health has an outage of that job, whichever symptoms come and go.
+//! An *episode* is the doctor's memory of one open problem, and a *target* is an object on which the checks run. The
+//! runs of a parent are targets of their own, but they share one episode for each check.
+//!
+//! All symptoms of a job's own allocations belong to one problem, its *outage*, and so does a deployment that fails
+//! meanwhile. That problem stays open for as long as the record of health has an outage of the job, whichever symptoms
+//! come and go. A problem is *held* if it stays open although garbage collection has removed its symptom.
 
 mod adoption;
 mod advice_watch;
@@ -28,15 +32,15 @@ use crate::cluster::health::runs::RunOutcome;
 use crate::cluster::health::thresholds::COLLECTED_JOB_MEMORY;
 use crate::cluster::health::timeline::Outage;
 use crate::doctor::causes::explanation::CauseExplanation;
-use crate::doctor::checks::{CheckId, CheckRole};
+use crate::doctor::checks::{CheckFamily, CheckId, CheckRole, Silence};
 use crate::doctor::cluster::job::{CheckedJob, OpenProblems};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::tracker::Tracker;
-use crate::doctor::cluster::tracker::voters::WITHOUT_RESERVE;
+
 use crate::doctor::cluster::view::{ChangeSource, ClusterView};
 use crate::doctor::endings::ending_of;
 use crate::doctor::problems::identity::ProblemTopic;
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::severity::{MeasuredHarm, severity};
 use crate::doctor::types::effect::SymptomEffect;
 use crate::doctor::types::terms::ProblemSeverity;
@@ -70,15 +74,17 @@ pub(super) struct Episodes {
     /// The targets that have become the described ones of a shared problem, and that have yet to be judged.
     #[serde(skip)]
     pub unjudged: Vec<CheckTarget>,
+    /// The problems that have ended, in the order in which they were closed.
     #[serde(skip)]
-    resolved: Vec<Problem>,
+    resolved: Vec<ProblemRecord>,
     /// The targets about which partial evidence has left something unknown.
     #[serde(skip)]
     pub gaps: BTreeMap<CheckTarget, CheckGap>,
-    /// Only for a ledger.
+    /// `None` unless a ledger wants every change in the facts of a problem.
     pub revisions: Option<Revisions>,
 }
 
+/// An object has at most one open episode with a given topic.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct EpisodeKey {
     topic: ProblemTopic,
@@ -86,24 +92,34 @@ pub(super) struct EpisodeKey {
 }
 
 impl EpisodeKey {
-    /// Whether the problem says how much of its job runs.
+    /// Returns true if the problem says how much of its job runs.
     fn has_counts(&self) -> bool {
         !self.has_role(CheckRole::Other)
     }
 
-    /// Whether this is a problem of its own, of a check with that role.
+    /// Returns true if the problem is not an outage, and its check has this role.
     fn has_role(&self, role: CheckRole) -> bool {
         matches!(self.topic, ProblemTopic::Check(check) if check.info().role == role)
     }
+
+    fn outlasts_collection(&self, cluster: &ClusterView<'_>) -> bool {
+        matches!(self.topic, ProblemTopic::Check(check) if check.outlasts_collection(cluster))
+    }
+
+    /// Returns true if the problem is one of the files beside the log, and they cannot show whether it goes on.
+    fn is_undecided(&self, target: &CheckTarget, cluster: &ClusterView<'_>) -> bool {
+        let (CheckTarget::ServerFiles, ProblemTopic::Check(check)) = (target, self.topic) else { return false };
+        cluster.server_files().is_none_or(|files| !check.can_judge_files(files))
+    }
 }
 
-/// The last outage of the target, if the target is a service or a system job.
+/// Returns the last outage of the target, if the target is a service or a system job.
 fn outage_of<'e>(target: &CheckTarget, cluster: &ClusterView<'e>) -> Option<&'e Outage> {
     let CheckTarget::Job(key) = target else { return None };
     cluster.health.job(key).timeline.outage()
 }
 
-/// Whether the job has everything working, but has yet to show that its tasks run steadily.
+/// Returns true if the job has everything working, but has yet to show that its tasks run steadily.
 fn is_recovering(target: &CheckTarget, cluster: &ClusterView<'_>) -> bool {
     let outage = outage_of(target, cluster).filter(|outage| !outage.is_over(cluster.now));
     outage
@@ -111,32 +127,71 @@ fn is_recovering(target: &CheckTarget, cluster: &ClusterView<'_>) -> bool {
         .is_some_and(|recovery| !cluster.has_passed(recovery.probation, recovery.at))
 }
 
+/// Returns true if a job has had neither a placement nor a new version since the entry that `collected` the symptom of
+/// its problem, and nothing shows that it works.
+fn is_unrepaired_since(collected: Index, job: &RowKey, problem: &EpisodeKey, cluster: &ClusterView<'_>) -> bool {
+    let Some(row) = cluster.state.job(job).filter(|row| !row.stop && row.parent_id.is_empty()) else { return false };
+    let job = CheckedJob::new(cluster, row);
+    let has_succeeded = job.tracked.ended.as_ref().is_some_and(|end| end.outcome == RunOutcome::Succeeded);
+    let is_down = !job.is_service() && !has_succeeded && job.rows().all(|alloc| alloc.is_terminal());
+    let is_unchanged = job.tracked.allocs.last_placed < collected && row.job_modify_index < collected;
+    is_unchanged
+        && (job.short_since().is_some()
+            || is_down
+            || problem.has_role(CheckRole::Deployment)
+            || job.traces().failure().is_some())
+}
+
 impl Episodes {
     pub fn targets(&self) -> BTreeSet<CheckTarget> {
         self.of_target.keys().cloned().collect()
     }
 
+    pub fn has_problem(&self, target: &CheckTarget) -> bool {
+        self.of_target.contains_key(target)
+    }
+
+    /// Gives each problem of the target a revision at its next examination, even if nothing has changed.
+    pub fn repeat_revisions(&mut self, target: &CheckTarget) {
+        let Some(revisions) = &mut self.revisions else { return };
+        for key in self.of_target.get(target).into_iter().flatten() {
+            revisions.forget(key);
+        }
+    }
+
+    /// Returns what the checks need to know of the problems that a target already has. `keys` are its episodes.
     fn open_problems(&self, target: &CheckTarget, keys: &[EpisodeKey], cluster: &ClusterView<'_>) -> OpenProblems {
         let outage = keys.iter().find(|key| key.topic == ProblemTopic::Outage);
-        let stall = keys.iter().find(|key| key.topic == ProblemTopic::Check(CheckId::DeploymentStalled));
+
         let last_outage = match (outage, target) {
             (Some(key), _) => self.open.get(key),
             (None, CheckTarget::Job(job)) => self.recent.get(job).map(|ended| &ended.episode),
             _ => None,
         };
-        OpenProblems {
+        let mut open = OpenProblems {
             has_deployment_problem: keys.iter().any(|key| key.has_role(CheckRole::Deployment)),
             has_earlier_symptom: keys.iter().any(|key| key.has_role(CheckRole::MayExplainShortfall)),
-            rollback_in_outage: last_outage.and_then(|episode| episode.start_of_stage(CheckId::DeploymentReverted)),
+
             has_outage: outage.is_some() && !last_outage.is_some_and(Episode::is_only_interrupted),
-            has_failing_runs: keys.iter().any(|key| key.topic == ProblemTopic::Check(CheckId::RunsFailing)),
+
             is_deployment_held: keys
                 .iter()
                 .any(|key| key.has_role(CheckRole::Deployment) && self.is_held(key, target, cluster)),
-            is_looking_back: false,
+
             is_explained: outage.is_some_and(|key| self.is_held(key, target, cluster)),
-            stalled_since: stall.and_then(|key| self.open.get(key)).map(|episode| episode.since),
+            ..OpenProblems::default()
+        };
+        for key in keys {
+            if let ProblemTopic::Check(check) = key.topic
+                && let Some(episode) = self.open.get(key)
+            {
+                check.note_open_problem(&mut open, episode.since);
+            }
         }
+        if let Some(episode) = last_outage {
+            episode.note_stages(&mut open);
+        }
+        open
     }
 
     pub fn examine(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
@@ -145,7 +200,8 @@ impl Episodes {
         self.correct_ended(target, cluster);
     }
 
-    /// Time passes only with entries, so the entry that ends an outage or a run can be the first to show how long it was.
+    /// Runs the checks on an outage or a periodic run that the current entry has ended. Time passes only with entries,
+    /// so this entry can be the first to show that it lasted too long.
     fn look_back(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
         let CheckTarget::Job(job) = target else { return };
         if cluster.change_source == ChangeSource::Entry
@@ -169,10 +225,11 @@ impl Episodes {
         }
     }
 
+    /// Runs the checks on a target, and opens, updates or closes its episodes.
     fn note_symptoms(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>, is_looking_back: bool) {
-        let before = self.of_target.remove(target).unwrap_or_default();
+        let keys_before = self.of_target.remove(target).unwrap_or_default();
         let mut found: BTreeMap<EpisodeKey, Vec<Description>> = BTreeMap::new();
-        let open = OpenProblems { is_looking_back, ..self.open_problems(target, &before, cluster) };
+        let open = OpenProblems { is_looking_back, ..self.open_problems(target, &keys_before, cluster) };
         let gap = run_checks(target, cluster, open, &mut |result| {
             let key = EpisodeKey { topic: result.topic(), object: result.object() };
             let description = self.describe_if_needed(&key, target, result);
@@ -181,53 +238,64 @@ impl Episodes {
         if gap != CheckGap::None {
             self.gaps.insert(target.clone(), gap);
         }
-        if found.values().flatten().all(|one| one.check() != CheckId::CrashLoop) {
-            for key in &before {
-                if let Some(episode) = self.open.get_mut(key) {
-                    episode.count_last_failure(target, cluster);
-                }
+        let is_found = |check| found.values().flatten().any(|description| description.check() == check);
+        for key in &keys_before {
+            if let Some(episode) = self.open.get_mut(key) {
+                episode.note_ended_symptoms(target, is_found, cluster);
             }
         }
-        let mut now: Vec<_> = found.keys().cloned().collect();
-        for key in before.iter().filter(|key| !found.contains_key(key)) {
-            let is_held = self.is_held(key, target, cluster);
-            let Some(episode) = self.open.get_mut(key) else { continue };
-            if is_held {
-                episode.collected.get_or_insert(cluster.now.index);
-                if matches!(target, CheckTarget::Job(job) if cluster.state.job(job).is_none()) {
-                    episode.job_collected.get_or_insert(cluster.now);
-                }
-                self.collected_nodes.extend(matches!(target, CheckTarget::Node(_)).then(|| target.clone()));
-                now.push(key.clone());
-                continue;
+        let mut keys_now: Vec<_> = found.keys().cloned().collect();
+        for key in keys_before.iter().filter(|key| !found.contains_key(key)) {
+            let stays_open = key.is_undecided(target, cluster) || self.close_or_hold(key, target, cluster);
+            if stays_open {
+                keys_now.push(key.clone());
             }
-            if key.topic == ProblemTopic::Outage {
-                episode.update(Vec::new(), cluster.by_now());
-                if is_recovering(target, cluster) {
-                    now.push(key.clone());
-                    continue;
-                }
-                episode.count(&key.object, cluster);
-            }
-            self.close(key, target, cluster.by_now(), cluster);
         }
         for (key, descriptions) in found {
             self.note(key, target, descriptions, cluster);
         }
         self.hold_collected_run(target, cluster);
         if let Some(revisions) = &mut self.revisions {
-            for key in before.iter().filter(|key| !now.contains(key)).chain(&now) {
+            for key in keys_before.iter().filter(|key| !keys_now.contains(key)).chain(&keys_now) {
                 match self.open.get(key).and_then(|episode| episode.example.as_ref()) {
                     Some(example) if example != target => revisions.to_recount.insert(key.clone()),
                     _ => revisions.examined.insert(key.clone()),
                 };
             }
         }
-        if !now.is_empty() {
-            now.shrink_to_fit();
-            self.of_target.insert(target.clone(), now);
+        if !keys_now.is_empty() {
+            keys_now.shrink_to_fit();
+            self.of_target.insert(target.clone(), keys_now);
             self.count(target, cluster);
         }
+    }
+
+    /// Decides what becomes of an episode whose symptoms the target no longer has. Returns true if the target keeps it.
+    fn close_or_hold(&mut self, key: &EpisodeKey, target: &CheckTarget, cluster: &ClusterView<'_>) -> bool {
+        let is_held = self.is_held(key, target, cluster);
+        let Some(episode) = self.open.get_mut(key) else { return false };
+        if is_held {
+            episode.collected.get_or_insert(cluster.now.index);
+            match target {
+                CheckTarget::Job(job) if cluster.state.job(job).is_none() => {
+                    episode.job_collected.get_or_insert(cluster.now);
+                }
+                CheckTarget::Node(_) => {
+                    self.collected_nodes.insert(target.clone());
+                }
+                _ => {}
+            }
+            return true;
+        }
+        if key.topic == ProblemTopic::Outage {
+            episode.update(Vec::new(), cluster.by_now());
+            if is_recovering(target, cluster) {
+                return true;
+            }
+            episode.count(&key.object, cluster);
+        }
+        self.close(key, target, cluster.by_now(), cluster);
+        false
     }
 
     /// A failure that was collected before a snapshot is found only once. It then lasts like any other collected one.
@@ -241,7 +309,7 @@ impl Episodes {
         }
     }
 
-    /// Of the targets that share a problem, only one is described.
+    /// Describes a symptom with its cause, unless the target shares its problem with another one that is described.
     fn describe_if_needed(
         &self,
         key: &EpisodeKey,
@@ -276,15 +344,16 @@ impl Episodes {
         let mut outdated = Vec::new();
         for operation in finder.grown_at(now) {
             let operation = Arc::new(operation.clone());
-            let is_member = |act: Index| finder.of(act).is_some_and(|own| own.id() == operation.id());
+            let is_member = |act: Index| finder.of(act).is_some_and(|of_act| of_act.id() == operation.id());
             for (key, episode) in &mut self.open {
-                if episode.set_operation(&operation, is_member)
-                    && let Some(revisions) = &mut self.revisions
-                {
+                let has_changed = episode.set_operation(&operation, is_member);
+                if has_changed && let Some(revisions) = &mut self.revisions {
                     revisions.examined.insert(key.clone());
                 }
-                if episode.reconsider(&operation) {
-                    outdated.extend(episode.example.clone());
+                if episode.reconsider(&operation)
+                    && let Some(example) = &episode.example
+                {
+                    outdated.push(example.clone());
                 }
             }
         }
@@ -329,7 +398,8 @@ impl Episodes {
         }
     }
 
-    /// `found` is empty if the target has the symptom, but another target describes it.
+    /// Opens or updates the episode with this key. `found` is empty if the target has the symptom, but another target
+    /// describes it.
     fn note(&mut self, key: EpisodeKey, target: &CheckTarget, found: Vec<Description>, cluster: &ClusterView<'_>) {
         let is_outage = key.topic == ProblemTopic::Outage;
         if is_outage && !self.open.contains_key(&key) && cluster.change_source != ChangeSource::Restore {
@@ -352,59 +422,39 @@ impl Episodes {
         }
     }
 
-    /// A problem that comes back with the same start had not ended after all.
+    /// Takes back the end of a problem that has come back with the same start, and so had not ended after all.
     fn withdraw_ending(&mut self, episode: &Episode) {
-        let later = self.resolved.partition_point(|old| old.closed() < Some(episode.since.index));
+        let later = self.resolved.partition_point(|old| old.closed().is_none_or(|closed| closed < episode.since.index));
         let recent = self.resolved.split_off(later);
         self.resolved.extend(recent.into_iter().filter(|old| !episode.has_id(&old.id)));
     }
 
-    /// Whether a problem stays open although its symptom is gone, because only garbage collection removed it.
-    /// `Problem::outlasts_collection` has the same rule for a stored problem.
+    /// Returns true if a problem stays open although its symptom is gone, because only garbage collection removed it.
+    /// [`ProblemRecord::outlasts_collection`] has the same rule for a stored problem.
     fn is_held(&self, key: &EpisodeKey, target: &CheckTarget, cluster: &ClusterView<'_>) -> bool {
-        let has_reason = |episode: &&Episode| episode.checks().any(|check| check.info().role != CheckRole::LastResort);
-        let Some(episode) = self
-            .open
-            .get(key)
-            .filter(|episode| episode.is_serious() || matches!(target, CheckTarget::Node(_)))
-            .filter(has_reason)
-        else {
+        let Some(episode) = self.open.get(key) else { return false };
+        let is_worth_holding = episode.is_serious() || matches!(target, CheckTarget::Node(_));
+        if !is_worth_holding || episode.checks().all(|check| check.info().role == CheckRole::LastResort) {
             return false;
-        };
+        }
         let collection = (cluster.change_source == ChangeSource::Collection).then_some(cluster.now);
         if matches!(target, CheckTarget::Job(job) if *job == key.object && cluster.state.job(job).is_none()) {
             // Nobody can stop or purge a job that is gone, so only a new registration or time ends its problem.
-            let collected = episode.job_collected.or(collection).filter(|at| key.has_counts() && at.time.is_some());
-            return collected.is_some_and(|at| !cluster.has_passed(COLLECTED_JOB_MEMORY, at));
+            let Some(collected) = episode.job_collected.or(collection) else { return false };
+            return key.has_counts()
+                && collected.time.is_some()
+                && !cluster.has_passed(COLLECTED_JOB_MEMORY, collected);
         }
-        let collected = episode.collected.or(collection.map(|at| at.index));
-        let Some(collected) = collected.filter(|_| cluster.change_source != ChangeSource::Restore) else {
+        let Some(collected) = episode.collected.or(collection.map(|at| at.index)) else { return false };
+        if cluster.change_source == ChangeSource::Restore {
             return false;
-        };
+        }
         match target {
             CheckTarget::Node(id) => {
-                cluster.state.node(id).is_none()
-                    && (episode.is_serious() || key.topic == ProblemTopic::Check(CheckId::NodeDown))
+                cluster.state.node(id).is_none() && (episode.is_serious() || key.outlasts_collection(cluster))
             }
-            CheckTarget::Job(job) if key.has_counts() => {
-                let row = cluster.state.job(job).filter(|job| !job.stop && job.parent_id.is_empty());
-                row.is_some_and(|row| {
-                    let job = CheckedJob::new(cluster, row);
-                    let has_succeeded =
-                        job.tracked.ended.as_ref().is_some_and(|end| end.outcome == RunOutcome::Succeeded);
-                    let is_down = !job.is_service() && !has_succeeded && job.rows().all(|alloc| alloc.is_terminal());
-                    job.tracked.allocs.last_placed < collected
-                        && row.job_modify_index < collected
-                        && (job.short_since().is_some()
-                            || is_down
-                            || key.has_role(CheckRole::Deployment)
-                            || job.traces().failure().is_some())
-                })
-            }
-            CheckTarget::Servers => {
-                key.topic == ProblemTopic::Check(CheckId::VoterLost)
-                    && cluster.tracker.voters.count() <= WITHOUT_RESERVE
-            }
+            CheckTarget::Job(job) if key.has_counts() => is_unrepaired_since(collected, job, key, cluster),
+            CheckTarget::Servers => key.outlasts_collection(cluster),
             _ => false,
         }
     }
@@ -413,11 +463,17 @@ impl Episodes {
     pub fn dead_namesake(&self, target: &CheckTarget, cluster: &ClusterView<'_>) -> Option<CheckTarget> {
         let CheckTarget::Node(id) = target else { return None };
         let object = RowKey::new("", &*cluster.health.nodes.get(id)?.name);
-        let episode = self.open.get(&EpisodeKey { topic: ProblemTopic::Check(CheckId::NodeDown), object })?;
+        let episode = self.episode_of_family(CheckFamily::Heartbeats(Silence::Lasting), &object)?;
         episode.example.clone().filter(|dead| dead != target)
     }
 
-    /// A dead node that was collected stays a problem only while a job suffers from it.
+    /// Returns an open episode of the object whose check belongs to this family.
+    fn episode_of_family(&self, family: CheckFamily, object: &RowKey) -> Option<&Episode> {
+        CheckId::of_family(family)
+            .find_map(|check| self.open.get(&EpisodeKey { topic: ProblemTopic::Check(check), object: object.clone() }))
+    }
+
+    /// Closes the problems of the collected nodes whose death is no longer the cause of any job's problem.
     pub fn release_nodes(&mut self, cluster: &ClusterView<'_>) {
         let mut unshared = HashSet::default();
         for episode in self.collected_nodes.iter().flat_map(|node| self.held_episodes(node)) {
@@ -435,7 +491,7 @@ impl Episodes {
         }
         for node in std::mem::take(&mut self.collected_nodes) {
             let held: Vec<_> = self.held_episodes(&node).collect();
-            if held.iter().flat_map(|own| own.causes()).any(|cause| !unshared.contains(&cause.identity())) {
+            if held.iter().flat_map(|episode| episode.causes()).any(|cause| !unshared.contains(&cause.identity())) {
                 self.collected_nodes.insert(node);
             } else if !held.is_empty() {
                 for key in self.of_target.remove(&node).unwrap_or_default() {
@@ -451,13 +507,16 @@ impl Episodes {
         keys.filter_map(|key| self.open.get(key)).filter(|episode| episode.collected.is_some())
     }
 
+    /// Takes a target out of an episode, which ends with its last target.
     fn close(&mut self, key: &EpisodeKey, target: &CheckTarget, now: Mark, cluster: &ClusterView<'_>) {
         let Some(episode) = self.open.get_mut(key) else { return };
         Rc::make_mut(&mut episode.targets).remove(target);
         episode.example.take_if(|example| example == target);
         if !episode.targets.is_empty() {
-            if episode.example.is_none() {
-                self.unjudged.extend(episode.described_target().cloned());
+            if episode.example.is_none()
+                && let Some(next_example) = episode.described_target()
+            {
+                self.unjudged.push(next_example.clone());
             }
             return;
         }

@@ -1,4 +1,7 @@
 //! Notes the facts of each problem whenever they change, so that a ledger can answer for any moment.
+//!
+//! An *episode* is the doctor's memory of one open problem. If several targets share it, its words describe one of
+//! them, the *example*.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,7 +13,7 @@ use super::advice_watch::AdviceWatch;
 use super::episode::Episode;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::problems::running_counts::RunningCounts;
 use crate::fsm::row::Alloc;
 use crate::types::Index;
@@ -20,19 +23,18 @@ use crate::types::Index;
 pub(crate) struct ProblemRevision {
     pub at: Index,
     /// Consecutive revisions that differ only in their counts share this.
-    #[serde(serialize_with = "Problem::serialize_stored")]
-    pub description: Arc<Problem>,
+    pub description: Arc<ProblemRecord>,
     /// These replace the counts in the description.
     pub counts: Option<RunningCounts>,
 }
 
 impl ProblemRevision {
-    pub fn new(at: Index, problem: Problem) -> Self {
+    pub fn new(at: Index, problem: ProblemRecord) -> Self {
         ProblemRevision { at, description: Arc::new(problem), counts: None }
     }
 
-    pub fn problem(&self) -> Problem {
-        let mut problem = Problem::clone(&self.description);
+    pub fn problem(&self) -> ProblemRecord {
+        let mut problem = ProblemRecord::clone(&self.description);
         if let Some(counts) = self.counts {
             counts.apply_to(&mut problem);
         }
@@ -52,6 +54,7 @@ impl ProblemRevision {
 
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Revisions {
+    /// The revisions that the ledger has yet to take.
     #[serde(skip)]
     pub list: Vec<ProblemRevision>,
     /// The last revision of each open episode.
@@ -64,11 +67,12 @@ pub(crate) struct Revisions {
     pub to_recount: BTreeSet<EpisodeKey>,
     /// The episodes that quote other objects which have changed since the episode's example was examined.
     pub outdated: BTreeSet<EpisodeKey>,
+    /// True if the scheduler was paused at the last revision.
     is_scheduler_paused: bool,
     pub(super) advice: AdviceWatch,
     /// The open episodes that quote a comparison with the nodes.
     pub quoting_nodes: BTreeSet<EpisodeKey>,
-    /// The current entry has placed or ended an allocation.
+    /// True if the current entry has placed or ended an allocation.
     #[serde(skip)]
     pub has_room_changed: bool,
     /// The allocations that have taken room or given it back in the current entry.
@@ -82,7 +86,11 @@ pub(crate) struct Revisions {
 impl Revisions {
     /// Returns the episodes of other objects that depend on the `changed` ones.
     pub fn take_dependents(&mut self, changed: &[CheckTarget]) -> BTreeSet<EpisodeKey> {
-        changed.iter().filter_map(|target| self.dependents.remove(target)).flatten().collect()
+        let mut dependents = BTreeSet::new();
+        for target in changed {
+            dependents.extend(self.dependents.remove(target).unwrap_or_default());
+        }
+        dependents
     }
 
     /// Counts all episodes as examined if the scheduler was paused or resumed, because that changes their repairs.
@@ -99,8 +107,10 @@ impl Revisions {
         }
     }
 
-    pub fn note(&mut self, key: &EpisodeKey, at: Index, mut problem: Problem) {
+    /// Notes a revision, unless the problem has not changed.
+    pub fn note(&mut self, key: &EpisodeKey, at: Index, mut problem: ProblemRecord) {
         if let Some(latest) = self.latest.get_mut(key) {
+            // With the counts of the last description, the problem equals that description unless more has changed.
             let counts = RunningCounts::of(&problem);
             RunningCounts::of(&latest.description).apply_to(&mut problem);
             if *latest.description == problem {
@@ -116,7 +126,10 @@ impl Revisions {
 
     /// Notes how many targets an episode has, without describing it. Returns false if it needs a new description.
     pub fn try_recount(&mut self, key: &EpisodeKey, at: Index, episode: &Episode) -> bool {
-        let Some(latest) = self.latest.get_mut(key).filter(|_| !self.outdated.contains(key)) else { return false };
+        if self.outdated.contains(key) {
+            return false;
+        }
+        let Some(latest) = self.latest.get_mut(key) else { return false };
         let Some(counts) = episode.counts_for(&latest.description) else { return false };
         self.list.extend(latest.recount(at, counts));
         true
@@ -128,8 +141,11 @@ impl Revisions {
     }
 
     /// Returns the last revision of an open episode, unless the episode has been examined since.
-    pub fn current(&self, key: &EpisodeKey) -> Option<Problem> {
-        self.latest.get(key).filter(|_| !self.is_pending(key)).map(ProblemRevision::problem)
+    pub fn current(&self, key: &EpisodeKey) -> Option<ProblemRecord> {
+        if self.is_pending(key) {
+            return None;
+        }
+        self.latest.get(key).map(ProblemRevision::problem)
     }
 
     /// Forgets the last revision of an episode that has turned out to be a stage of another.
@@ -138,7 +154,7 @@ impl Revisions {
         self.quoting_nodes.remove(key);
     }
 
-    pub fn close(&mut self, key: &EpisodeKey, at: Index, problem: Problem) {
+    pub fn close(&mut self, key: &EpisodeKey, at: Index, problem: ProblemRecord) {
         self.latest.remove(key);
         self.outdated.remove(key);
         self.quoting_nodes.remove(key);
@@ -149,7 +165,7 @@ impl Revisions {
         self.note_ended(at, problem);
     }
 
-    pub fn note_ended(&mut self, at: Index, problem: Problem) {
+    pub fn note_ended(&mut self, at: Index, problem: ProblemRecord) {
         self.list.push(ProblemRevision::new(at, problem));
     }
 }

@@ -3,17 +3,17 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::types::terms::{ProblemObject, ProblemSeverity};
 
-/// The worst sorts first.
+/// What kind of loss a problem is. The worst sorts first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum LossLevel {
     /// The servers may lose their quorum, without which no job can be repaired.
     Quorum,
     /// A job that worked has a group in which nothing runs steadily.
     Down,
-    /// Any other error of something that worked.
+    /// Something that worked has any other error.
     Degraded,
     NeverWorked,
     /// A summary misleads its readers, but no work is lost.
@@ -30,12 +30,19 @@ pub(super) struct IncidentLoss {
     objects: Reverse<usize>,
 }
 
+/// What one object has lost. The greatest loss sorts first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct ObjectLoss {
+    level: LossLevel,
+    missing: Reverse<i64>,
+}
+
 impl LossLevel {
-    pub fn of(problem: &Problem) -> Self {
+    pub fn of(problem: &ProblemRecord) -> Self {
         match problem.severity {
             ProblemSeverity::Warning => LossLevel::Warning,
             ProblemSeverity::Error if problem.object_kind == ProblemObject::Servers => LossLevel::Quorum,
-            ProblemSeverity::Error if problem.check == Problem::WRONG_COUNT => LossLevel::WrongCount,
+            ProblemSeverity::Error if problem.is_wrong_count() => LossLevel::WrongCount,
             ProblemSeverity::Error if problem.never_worked => LossLevel::NeverWorked,
             ProblemSeverity::Error if problem.outage => LossLevel::Down,
             ProblemSeverity::Error => LossLevel::Degraded,
@@ -45,28 +52,28 @@ impl LossLevel {
 
 impl IncidentLoss {
     /// Returns `None` if no problem is open. A job with several problems counts once.
-    pub fn of<'p>(problems: impl Iterator<Item = &'p Problem>) -> Option<Self> {
+    pub fn of<'p>(problems: impl Iterator<Item = &'p ProblemRecord>) -> Option<Self> {
         let mut objects = BTreeMap::new();
         for problem in problems.filter(|problem| problem.open) {
-            let own = (LossLevel::of(problem), Reverse(missing_allocations(problem)));
-            let worst = objects.entry((problem.object_kind, &problem.namespace, &problem.object)).or_insert(own);
-            *worst = own.min(*worst);
+            let loss = ObjectLoss { level: LossLevel::of(problem), missing: Reverse(missing_allocations(problem)) };
+            let worst = objects.entry((problem.object_kind, &problem.namespace, &problem.object)).or_insert(loss);
+            *worst = loss.min(*worst);
         }
-        let level = objects.values().map(|(level, _)| *level).min()?;
+        let level = objects.values().map(|loss| loss.level).min()?;
         // What never worked adds nothing to the loss of what did.
-        let lost = objects.values().filter(|(own, _)| *own == level || *own != LossLevel::NeverWorked);
+        let lost = objects.values().filter(|loss| loss.level == level || loss.level != LossLevel::NeverWorked);
         Some(IncidentLoss {
             level,
-            jobs_down: Reverse(objects.values().filter(|(own, _)| *own == LossLevel::Down).count()),
-            missing_allocations: Reverse(lost.map(|(_, missing)| missing.0).fold(0, i64::saturating_add)),
+            jobs_down: Reverse(objects.values().filter(|loss| loss.level == LossLevel::Down).count()),
+            missing_allocations: Reverse(lost.map(|loss| loss.missing.0).fold(0, i64::saturating_add)),
             objects: Reverse(objects.len()),
         })
     }
 }
 
 /// A job that has no number to keep up, or whose allocations all run between two crashes, counts as lacking one.
-fn missing_allocations(problem: &Problem) -> i64 {
-    if problem.object_kind != ProblemObject::Job || problem.check == Problem::WRONG_COUNT {
+fn missing_allocations(problem: &ProblemRecord) -> i64 {
+    if problem.object_kind != ProblemObject::Job || problem.is_wrong_count() {
         return 0;
     }
     problem.working_count().map_or(0, |working_count| working_count.wanted.saturating_sub(working_count.running)).max(1)
@@ -76,12 +83,16 @@ fn missing_allocations(problem: &Problem) -> i64 {
 mod tests {
     use super::*;
     use crate::cluster::health::Mark;
+    use crate::doctor::checks::CheckId;
+    use crate::doctor::problems::check::ProblemCheck;
     use crate::fsm::table::RowKey;
 
     #[test]
     fn a_wrong_count_ranks_below_a_job_that_has_never_worked() {
-        let problem = |check| Problem::new(check, ProblemObject::Job, &RowKey::new("default", "web"), Mark::default());
-        let down = Problem { never_worked: true, outage: true, ..problem("crash_loop") };
-        assert!(LossLevel::of(&down) < LossLevel::of(&problem(Problem::WRONG_COUNT)));
+        let problem = |check: ProblemCheck| {
+            ProblemRecord::new(check, ProblemObject::Job, &RowKey::new("default", "web"), Mark::default())
+        };
+        let down = ProblemRecord { never_worked: true, outage: true, ..problem(CheckId::CrashLoop.into()) };
+        assert!(LossLevel::of(&down) < LossLevel::of(&problem(ProblemCheck::WrongCount)));
     }
 }

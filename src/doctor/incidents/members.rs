@@ -9,10 +9,11 @@ use super::operations::KnownOperations;
 use crate::cluster::acts::operations::Operation;
 use crate::cluster::health::thresholds::REPORT_DELAY;
 use crate::doctor::causes::cause::ProblemCause;
-use crate::doctor::checks::{CheckFamily, CheckId, CheckRank};
+use crate::doctor::checks::{CheckFamily, CheckId, CheckRank, Silence};
 use crate::doctor::cluster::acts::{ActChange, CauseIdentity, ChangedObject};
 use crate::doctor::problems::facts::StageFacts;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::types::places::Place;
 use crate::doctor::types::shared_error::{ErrorSignature, SharedError};
 use crate::doctor::types::terms::ProblemObject;
@@ -27,7 +28,9 @@ pub(super) struct CauseKey(usize);
 
 /// A problem, with what the grouping asks about it again and again.
 pub(super) struct IncidentMember<'p> {
-    pub problem: &'p Problem,
+    pub problem: &'p ProblemRecord,
+    /// The rendered form of `problem`, for the words of an incident.
+    pub rendered: &'p Problem,
     /// The position in the list of all problems.
     pub position: usize,
     /// `None` for a wrong count, and for a check of a later release.
@@ -54,24 +57,28 @@ pub(super) fn of<'p>(problems: &'p [Problem]) -> Vec<IncidentMember<'p>> {
     // An older ledger knows only the entry of a cause. After an upgrade, other problems know the same act in full.
     let causes = problems.iter().filter_map(|problem| problem.cause.as_ref());
     let acts: HashMap<_, _> = causes.filter(|cause| cause.act.is_some()).map(|cause| (cause.index, cause)).collect();
-    let in_full =
-        |cause: &'p ProblemCause| acts.get(&cause.index).filter(|_| cause.act.is_none()).map_or(cause, |act| *act);
+    let in_full = |cause: &'p ProblemCause| match acts.get(&cause.index) {
+        Some(with_act) if cause.act.is_none() => *with_act,
+        _ => cause,
+    };
     let mut keys = HashMap::default();
     let mut members = Vec::with_capacity(problems.len());
-    for (position, problem) in problems.iter().enumerate() {
+    for (position, rendered) in problems.iter().enumerate() {
+        let problem = &rendered.record;
         let origin = origin_of(problem);
-        let own = origin.map(in_full);
-        let operation = own.and_then(|cause| operations.with_act(cause));
+        let full_origin = origin.map(in_full);
+        let operation = full_origin.and_then(|cause| operations.with_act(cause));
         let identity = match operation {
             Some(operation) => Some(CauseIdentity::Operation(operation.id())),
-            None => own.map(ProblemCause::identity),
+            None => full_origin.map(ProblemCause::identity),
         };
         let next_key = CauseKey(keys.len());
         let cause = identity.map(|identity| *keys.entry(identity).or_insert(next_key));
         let explanation = if origin.is_some_and(is_conclusive) { cause } else { None };
-        let check = CheckId::named(&problem.check);
+        let check = problem.check.id();
         members.push(IncidentMember {
             problem,
+            rendered,
             position,
             check,
             rank: rank(problem, check),
@@ -96,7 +103,7 @@ pub(super) fn of<'p>(problems: &'p [Problem]) -> Vec<IncidentMember<'p>> {
 
 /// Returns the cause of the leading symptom, unless that came after the problem had begun. An incident never begins
 /// before its cause, so such a problem stays with whatever caused its first symptom.
-fn origin_of(problem: &Problem) -> Option<&ProblemCause> {
+fn origin_of(problem: &ProblemRecord) -> Option<&ProblemCause> {
     let leading = problem.cause.as_ref()?;
     let first = problem.stage_facts().min_by_key(|stage| stage.since.index).map_or(Some(leading), StageFacts::cause);
     [leading].into_iter().chain(first).find(|cause| {
@@ -116,13 +123,14 @@ fn origin_of(problem: &Problem) -> Option<&ProblemCause> {
 }
 
 /// An outage keeps the rank of its fault when a failed deployment becomes its leading symptom.
-fn rank(problem: &Problem, check: Option<CheckId>) -> CheckRank {
+fn rank(problem: &ProblemRecord, check: Option<CheckId>) -> CheckRank {
     let stages = problem.stage_facts();
-    let own = check.map_or(CheckRank::Fault, |check| check.info().rank);
-    stages.map(|stage| stage.symptom.check().info().rank).fold(own, CheckRank::min)
+    let of_check = check.map_or(CheckRank::Fault, |check| check.info().rank);
+    stages.map(|stage| stage.symptom.check().info().rank).fold(of_check, CheckRank::min)
 }
 
-/// An older ledger has no basis. Its causes were as good as proof, apart from the submission of a job.
+/// Returns true if the cause settles the incident. An older ledger does not say whether a cause is proven. Its causes
+/// were as good as proof, apart from the submission of a job.
 fn is_conclusive(cause: &ProblemCause) -> bool {
     cause.is_proven() || (cause.act.is_none() && cause.version.is_none())
 }
@@ -157,7 +165,8 @@ impl ProvenCauses {
     fn only_one_at(&self, entry: Index) -> Option<CauseKey> {
         let latest = self.far_reaching.range(..=(entry, CauseKey(usize::MAX))).rev().take(MAX_CANDIDATES);
         let mut in_effect = latest.filter(|(_, end)| entry <= **end).map(|((_, key), _)| *key);
-        in_effect.next().filter(|_| in_effect.next().is_none())
+        let first = in_effect.next()?;
+        in_effect.next().is_none().then_some(first)
     }
 }
 
@@ -170,9 +179,22 @@ impl<'p> IncidentMember<'p> {
         self.problem.object_kind == ProblemObject::Node
     }
 
-    /// Whether the problem is that a node sends no heartbeats, once or again and again.
+    /// Returns true if the problem is that a node sends no heartbeats, once or again and again.
     pub fn is_silence(&self) -> bool {
-        self.check.is_some_and(|check| check.info().family == CheckFamily::Heartbeats)
+        self.is_down() || self.is_flapping()
+    }
+
+    /// Returns true if the problem is that a node is down.
+    pub fn is_down(&self) -> bool {
+        self.is_of(CheckFamily::Heartbeats(Silence::Lasting))
+    }
+
+    pub fn is_flapping(&self) -> bool {
+        self.is_of(CheckFamily::Heartbeats(Silence::Repeated))
+    }
+
+    pub fn is_of(&self, family: CheckFamily) -> bool {
+        self.check.is_some_and(|check| check.info().family == family)
     }
 
     pub fn error(&self) -> Option<&'p SharedError> {
@@ -183,38 +205,40 @@ impl<'p> IncidentMember<'p> {
         self.problem.links.clues.place.as_ref()
     }
 
-    /// The explanation, or else the suspect.
+    /// Returns the cause that settles the incident, or else the suspect.
     pub fn likely_cause(&self) -> Option<CauseKey> {
         self.explanation.or(self.cause)
     }
 
-    /// Whether the cause is a new version of a job.
+    /// Returns true if the cause is a new version of a job.
     pub fn has_submission(&self) -> bool {
         self.problem.cause.as_ref().is_some_and(|cause| cause.version.is_some())
     }
 
     /// Returns true if the problem has a better explanation than its similarity to others: a job that it needs is down,
     /// or it only exits with 1 after an act on a job or a variable.
-    pub fn has_own_story(&self) -> bool {
+    pub fn has_better_explanation(&self) -> bool {
         let Some(cause) = self.origin else { return false };
-        let is_own = cause
+        let is_about_job_or_variable = cause
             .act
             .as_ref()
             .is_some_and(|act| matches!(act.object, ChangedObject::Job(_) | ChangedObject::Variable(_)));
-        cause.is_outage_of_provider() || (is_own && self.problem.has_only_generic_exits())
+        cause.is_outage_of_provider() || (is_about_job_or_variable && self.problem.has_only_generic_exits())
     }
 
-    /// The IDs of the nodes that have had the problem. Only the place of a job lists them, and not in an older ledger.
+    /// Returns the IDs of the nodes that have had the problem. Only the place of a job lists its earlier nodes too, and
+    /// not in an older ledger.
     pub fn nodes(&self) -> &'p [String] {
         self.place().map(|place| &place.nodes).filter(|nodes| !nodes.is_empty()).unwrap_or(&self.problem.evidence.nodes)
     }
 
-    /// Returns the stage in which a task first failed. An outage can begin earlier, and go on later, with other symptoms.
+    /// Returns the stage in which a task first failed. An outage can begin earlier, and go on later, with other
+    /// symptoms.
     pub fn first_failure(&self) -> Option<&'p StageFacts> {
         self.problem.stage_facts().filter(|stage| stage.symptom.scope().is_some()).min_by_key(|stage| stage.since.index)
     }
 
-    /// The last entry of the problem; beyond any entry while it is open.
+    /// Returns the last entry of the problem. While the problem is open, that is beyond any entry.
     pub fn end(&self) -> Index {
         self.problem.until.map_or(Index(u64::MAX), |until| until.index)
     }

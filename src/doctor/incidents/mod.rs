@@ -22,9 +22,10 @@ use foldhash::HashMap;
 
 use crate::cluster::health::Mark;
 use crate::doctor::causes::cause::ProblemCause;
-use crate::doctor::checks::{CheckId, CheckRank};
+use crate::doctor::checks::CheckRank;
 use crate::doctor::problems::identity::short_hash;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::types::terms::{ProblemObject, ProblemSeverity};
 use loss::LossLevel;
 use members::IncidentMember;
@@ -36,40 +37,40 @@ use words::IncidentWords;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Incident<'p> {
-    /// `None` if it is unknown, or if the problems have different ones. It is proven only if it is proven for the
-    /// incident as a whole. If it is an operation, it stands for all the operation's acts.
+    /// The cause that the problems share. It is `None` if it is unknown, or if they have different ones. It is proven
+    /// only if it is proven for the incident as a whole. If it is an operation, it stands for all the operation's acts.
     pub cause: Option<&'p ProblemCause>,
-    /// Not empty. The one that says most about the incident is first.
+    /// The problems, of which there is at least one. The one that says most about the incident is first.
     pub problems: Vec<&'p Problem>,
-    /// It stays the same while problems join and end.
+    /// The ID stays the same while problems join and end.
     pub id: &'p str,
     /// What the problems share. It also covers those that a filter left out.
     pub text: &'p str,
     pub severity: ProblemSeverity,
-    /// Whether any of its problems is, also one that is not listed here.
+    /// True if any problem of the incident is open, even one that is not listed here.
     pub open: bool,
     pub since: Mark,
     /// How many jobs, nodes and other objects `text` is about.
     pub objects: usize,
-    /// The names of those that it counts first.
+    /// The names of the objects that `text` counts first.
     pub names: &'p [String],
     /// What a person reads in place of `text`. `None` for a problem that was added to a report.
     pub(super) brief: Option<&'p IncidentWords>,
-    /// Whether all the problems that `text` is about are listed.
+    /// True if all the problems that `text` is about are listed.
     pub(crate) is_whole: bool,
     /// The command that shows the operation, if the cause is one.
     pub(super) operation_history: Option<&'p str>,
-    /// The ID for its page, which follows from the object of its first problem.
+    /// The ID under which an alert pages somebody. It follows from the object of the first problem.
     pub(crate) page: &'p str,
 }
 
-/// The ID of an incident whose first problem is `founder`.
-pub(super) fn incident_id(founder: &Problem) -> String {
+/// Returns the ID of an incident whose first problem is `founder`.
+pub(super) fn incident_id(founder: &ProblemRecord) -> String {
     short_hash(&["incident", &founder.id])
 }
 
 /// The problem that says most about an incident sorts first: that of a node before those of its jobs.
-fn prominence(problem: &Problem) -> impl Ord + use<'_> {
+fn prominence(problem: &ProblemRecord) -> impl Ord + use<'_> {
     let is_passed_on =
         problem.cause.as_ref().is_some_and(|cause| cause.through.is_some()) || problem.links.clues.needs.is_some();
     let kind = match problem.object_kind {
@@ -77,7 +78,7 @@ fn prominence(problem: &Problem) -> impl Ord + use<'_> {
         ProblemObject::Service => 2,
         _ => 0,
     };
-    let rank = match CheckId::named(&problem.check) {
+    let rank = match problem.check.id() {
         Some(check) if !problem.is_early_check_failure() => check.info().rank,
         _ => CheckRank::Fault,
     };
@@ -88,7 +89,7 @@ fn prominence(problem: &Problem) -> impl Ord + use<'_> {
 /// Identifies the job, node or other object of a problem.
 type ObjectKey<'p> = (ProblemObject, Option<&'p str>, &'p str);
 
-fn object_of(problem: &Problem) -> ObjectKey<'_> {
+fn object_of(problem: &ProblemRecord) -> ObjectKey<'_> {
     (problem.object_kind, problem.namespace.as_deref(), &problem.object)
 }
 
@@ -96,9 +97,10 @@ fn count_objects(members: &[&IncidentMember<'_>]) -> usize {
     members.iter().map(|member| object_of(member.problem)).collect::<BTreeSet<_>>().len()
 }
 
-/// Whether a problem that begins after this one has ended can still join its incident. That takes a proven cause or an
-/// operation, and must happen within [`DECISION_MEMORY`](crate::cluster::health::thresholds::DECISION_MEMORY).
-pub(super) fn can_be_continued(problem: &Problem) -> bool {
+/// Returns true if a problem that begins after this one has ended can still join its incident. That takes a proven
+/// cause or an operation, and must happen within
+/// [`DECISION_MEMORY`](crate::cluster::health::thresholds::DECISION_MEMORY).
+pub(super) fn can_be_continued(problem: &ProblemRecord) -> bool {
     problem.cause.as_ref().is_some_and(|cause| cause.is_proven() || cause.operation.is_some())
 }
 
@@ -128,14 +130,14 @@ pub(super) fn find(problems: &mut [Problem]) -> Vec<IncidentSummary> {
         }
     }
     problems.sort_by_cached_key(|problem| {
-        let urgency = problem.open.then(|| (LossLevel::of(problem), ranks.get(&problem.incident).copied()));
+        let urgency = problem.open.then(|| (LossLevel::of(&problem.record), ranks.get(&problem.incident).copied()));
         (!problem.open, urgency, problem.since.index, problem.object_name(), problem.check.clone())
     });
     found.into_iter().map(|(incident, _)| incident).collect()
 }
 
 impl<'p> Incident<'p> {
-    /// For a problem that was added to a report.
+    /// Returns the incident of a problem that a caller has added to a finished report.
     pub(super) fn alone(problem: &'p Problem) -> Self {
         Incident {
             cause: problem.cause.as_ref(),

@@ -4,10 +4,10 @@ use serde::{Deserialize, Serialize};
 
 use super::facts::StageFacts;
 use super::identity::short_hash;
-use super::problem::Problem;
+use super::record::ProblemRecord;
 use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::job_name;
-use crate::doctor::checks::Symptom;
+
 use crate::doctor::cluster::errors::{ClientError, ExternalSystem, FailedStep, FailureReason};
 use crate::doctor::types::terms::{ProblemObject, ProblemSeverity};
 use crate::types::JobKey;
@@ -68,16 +68,11 @@ impl Dependency {
     }
 }
 
-impl Problem {
+impl ProblemRecord {
     /// Returns the jobs behind a problem of a plugin or a service. The answer about each of them includes the problem.
     pub(crate) fn providing_jobs(&self) -> &[JobKey] {
-        match self.stage_facts().next().map(|stage| &stage.symptom) {
-            Some(Symptom::PluginUnhealthy(plugin)) => &plugin.jobs,
-            // Every purge leaves a registration behind for a moment, which says nothing about the job once it is gone.
-            Some(Symptom::StaleService(_)) if !self.open && self.severity != ProblemSeverity::Error => &[],
-            Some(Symptom::StaleService(service)) => service.job.as_slice(),
-            _ => &[],
-        }
+        let is_ended_warning = !self.open && self.severity != ProblemSeverity::Error;
+        self.stage_facts().next().map_or(&[], |stage| stage.symptom.providing_jobs(is_ended_warning))
     }
 
     /// Returns true for a problem of a job, or of something that a job provides.

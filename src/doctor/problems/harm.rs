@@ -1,10 +1,10 @@
 //! How badly a problem has hit its job. Every headline and every count of jobs follows from this value.
 
-use super::problem::Problem;
+use super::record::ProblemRecord;
 use crate::cluster::health::timeline::{ServiceState, WorkingCount};
-use crate::doctor::checks::Symptom;
 
-/// The harm is that of now for an open problem, and that of its worst moment for one that has ended. The worst is first.
+/// The harm is that of now for an open problem, and that of its worst moment for one that has ended. The worst is
+/// first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum JobHarm {
     Down,
@@ -15,13 +15,14 @@ pub(crate) enum JobHarm {
     Unknown,
 }
 
-impl Problem {
+impl ProblemRecord {
     pub(crate) fn working_count(&self) -> Option<&WorkingCount> {
         self.links.facts.as_ref()?.working_count.as_ref()
     }
 
     pub(crate) fn harm(&self) -> JobHarm {
         let Some(working_count) = self.working_count() else {
+            // The problem has no count if its job lacks nothing now, or has no number of allocations to keep up.
             return if self.is_outage() && self.fits_no_node() {
                 JobHarm::Down
             } else if self.links.lowest.is_some() {
@@ -41,6 +42,7 @@ impl Problem {
     /// Returns true for a job that has no allocation and cannot be placed.
     fn fits_no_node(&self) -> bool {
         let mut stages = self.stage_facts().filter(|stage| !self.open || stage.until.is_none());
-        stages.any(|stage| matches!(&stage.symptom, Symptom::Unplaceable(own) if own.runs_nowhere || own.has_no_allocs))
+        stages
+            .any(|stage| stage.symptom.as_unplaceable().is_some_and(|facts| facts.runs_nowhere || facts.has_no_allocs))
     }
 }

@@ -1,4 +1,5 @@
-//! The candidates of a problem as outputs have them: each act, and why it was chosen or cleared.
+//! The acts that were considered as the cause of a problem, as outputs have them: each act, and why it was chosen or
+//! cleared.
 
 use serde::Serialize;
 
@@ -87,13 +88,15 @@ impl Problem {
     /// Lists the candidates in each of the problem's stages, and shows the comparison with the nodes.
     #[doc(hidden)]
     pub fn add_reasoning(&mut self) {
-        self.node_tables.clone_from(&self.links.node_tables);
-        let Some(facts) = &self.links.facts else { return };
+        self.node_tables.clone_from(&self.record.links.node_tables);
+        let Some(facts) = &self.record.links.facts else { return };
         for (stage, facts) in self.stages.iter_mut().zip(&facts.stages) {
+            stage.candidates.clear();
             // Only the first candidate can be the cause.
-            let mut cause = facts.cause();
-            stage.candidates =
-                facts.explanation.candidates().iter().map(|one| JudgedCandidate::of(one, cause.take())).collect();
+            for (position, candidate) in facts.explanation.candidates().iter().enumerate() {
+                let cause = if position == 0 { facts.cause() } else { None };
+                stage.candidates.push(JudgedCandidate::of(candidate, cause));
+            }
         }
     }
 }

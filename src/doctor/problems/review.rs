@@ -2,8 +2,8 @@
 //! too, and a node that reports a broken driver after its effects.
 //!
 //! No other job may have failed yet when a symptom gets its candidates. The review needs only the problems, so a ledger
-//! gives the same causes as its log. A ledger's rows hold the result of an earlier review for the sake of SQL queries, so the
-//! review first takes that back.
+//! gives the same causes as its log. A ledger's rows hold the result of an earlier review for the sake of SQL queries,
+//! so the review first takes that back.
 
 mod drivers;
 mod nodes;
@@ -16,7 +16,7 @@ use jiff::SignedDuration;
 
 use super::facts::StageFacts;
 use super::operations::has_common_change;
-use super::problem::Problem;
+use super::record::ProblemRecord;
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::{REPORT_DELAY, TRIAL_RUN, UNRELATED_FAILURES};
 use crate::doctor::causes::cause::{CauseLink, ProblemCause};
@@ -42,7 +42,7 @@ const REVIEW_EVIDENCE: [CauseEvidence; 5] = [
     CauseEvidence::ReportedLate,
 ];
 
-pub fn review(problems: &mut [Problem]) {
+pub fn review(problems: &mut [ProblemRecord]) {
     for problem in problems.iter_mut() {
         problem.revise_stages(&|stage| without_review(&stage.explanation));
     }
@@ -52,6 +52,7 @@ pub fn review(problems: &mut [Problem]) {
     nodes::withdraw_all_clears(problems);
 }
 
+/// Takes back the evidence of an earlier review. It returns `None` if there is none.
 fn without_review(explanation: &CauseExplanation) -> Option<CauseExplanation> {
     if !explanation.candidates().iter().any(|candidate| REVIEW_EVIDENCE.iter().any(|kind| candidate.has(*kind))) {
         return None;
@@ -64,9 +65,12 @@ fn without_review(explanation: &CauseExplanation) -> Option<CauseExplanation> {
     })
 }
 
-fn weigh_shared_failures(problems: &mut [Problem]) {
-    let mut by_error = HashMap::<_, Vec<(usize, &Problem)>>::default();
-    for (position, problem) in problems.iter().enumerate().filter(|(_, one)| one.object_kind == ProblemObject::Job) {
+/// Casts doubt on the update that a job's problem blames, if other jobs have the same error without that update.
+fn weigh_shared_failures(problems: &mut [ProblemRecord]) {
+    let mut by_error = HashMap::<_, Vec<(usize, &ProblemRecord)>>::default();
+    for (position, problem) in
+        problems.iter().enumerate().filter(|(_, problem)| problem.object_kind == ProblemObject::Job)
+    {
         if let Some(error) = &problem.links.clues.error {
             by_error.entry(error.signature()).or_default().push((position, problem));
         }
@@ -79,7 +83,9 @@ fn weigh_shared_failures(problems: &mut [Problem]) {
             let near = alike.iter().skip(rank.saturating_sub(NEIGHBOURS)).take(2 * NEIGHBOURS + 1);
             let others: Vec<_> =
                 near.map(|(_, other)| *other).filter(|other| is_untouched(other, problem, update)).collect();
-            found.extend(evidence_of_others(problem, update, &others).map(|evidence| (position, evidence)));
+            if let Some(evidence) = evidence_of_others(problem, update, &others) {
+                found.push((position, evidence));
+            }
         }
     }
     for (position, evidence) in found {
@@ -92,6 +98,7 @@ fn weigh_shared_failures(problems: &mut [Problem]) {
     }
 }
 
+/// Adds the evidence to each update that is a suspect of the stage.
 fn against_updates(stage: &StageFacts, evidence: CauseEvidence) -> Option<CauseExplanation> {
     stage.explanation.revised(|candidates| {
         for update in candidates.iter_mut().filter(|candidate| candidate.version.is_some() && candidate.is_suspect()) {
@@ -100,14 +107,15 @@ fn against_updates(stage: &StageFacts, evidence: CauseEvidence) -> Option<CauseE
     })
 }
 
-/// Other jobs say nothing about an update if the error names what that update changed.
+/// Returns true if the cause is an update that other jobs can clear. They cannot if the error names what that update
+/// changed.
 fn is_open_to_doubt(cause: &ProblemCause) -> bool {
     cause.version.is_some() && cause.act.is_some() && !cause.links.contains(&CauseLink::NamedInError)
 }
 
-/// Whether another job had the failure at about the same time, without this change and without an explanation.
-fn is_untouched(other: &Problem, problem: &Problem, update: &ProblemCause) -> bool {
-    let has_ended_before = |a: &Problem, b: &Problem| {
+/// Returns true if another job had the failure at about the same time, without this change and without an explanation.
+fn is_untouched(other: &ProblemRecord, problem: &ProblemRecord, update: &ProblemCause) -> bool {
+    let has_ended_before = |a: &ProblemRecord, b: &ProblemRecord| {
         a.until.is_some_and(|until| b.since.is_after(until) && !b.since.is_within(UNRELATED_FAILURES, until))
     };
     let is_explained = other.cause.as_ref().is_some_and(|cause| {
@@ -123,13 +131,18 @@ fn is_untouched(other: &Problem, problem: &Problem, update: &ProblemCause) -> bo
 }
 
 /// Returns what speaks against an update, given the `others` that have the problem's error.
-fn evidence_of_others(problem: &Problem, update: &ProblemCause, others: &[&Problem]) -> Option<CauseEvidence> {
+fn evidence_of_others(
+    problem: &ProblemRecord,
+    update: &ProblemCause,
+    others: &[&ProblemRecord],
+) -> Option<CauseEvidence> {
     let is_distinctive = problem.links.clues.error.as_ref().is_some_and(|error| error.is_distinctive);
     let mut weights = HashMap::<_, usize>::default();
     // A job that has never found room may simply ask for too much.
-    let may_ask_too_much =
-        |other: &Problem| other.never_worked && other.links.clues.error.as_ref().is_some_and(|error| error.is_shortage);
-    for other in others.iter().filter(|other| !has_own_update(other) && !may_ask_too_much(other)) {
+    let may_ask_too_much = |other: &ProblemRecord| {
+        other.never_worked && other.links.clues.error.as_ref().is_some_and(|error| error.is_shortage)
+    };
+    for other in others.iter().filter(|other| !blames_update(other) && !may_ask_too_much(other)) {
         let known = weights.entry(other.object_key()).or_default();
         *known = weight(other, problem, update, is_distinctive).max(*known);
     }
@@ -139,8 +152,9 @@ fn evidence_of_others(problem: &Problem, update: &ProblemCause, others: &[&Probl
     }
     let recent: Vec<_> =
         others.iter().filter(|other| !other.never_worked && begin_within(UNRELATED_FAILURES, other, problem)).collect();
-    let works_elsewhere = |other: &Problem| other.links.clues.place.as_ref().is_some_and(|place| place.works_elsewhere);
-    let neighbours = recent.iter().filter(|other| !has_own_update(other) || works_elsewhere(other));
+    let works_elsewhere =
+        |other: &ProblemRecord| other.links.clues.place.as_ref().is_some_and(|place| place.works_elsewhere);
+    let neighbours = recent.iter().filter(|other| !blames_update(other) || works_elsewhere(other));
     let nodes: HashSet<_> = problem.failing_nodes().collect();
     if neighbours.flat_map(|other| other.failing_nodes()).any(|node| nodes.contains(node)) {
         let may_be_chance = problem.has_only_generic_exits();
@@ -154,19 +168,21 @@ fn evidence_of_others(problem: &Problem, update: &ProblemCause, others: &[&Probl
 }
 
 /// Returns true if an update of the job bears on its error. Such a job can raise doubts, but it clears no other update.
-fn has_own_update(problem: &Problem) -> bool {
+fn blames_update(problem: &ProblemRecord) -> bool {
     problem.cause.as_ref().is_some_and(|cause| cause.version.is_some() && !has_worked(cause))
 }
 
-fn shares_suspect(other: &Problem, update: &ProblemCause) -> bool {
+/// Returns true if the second suspect beside the update is also a suspect of the other job.
+fn shares_suspect(other: &ProblemRecord, update: &ProblemCause) -> bool {
     let mut suspects = other.cause.iter().flat_map(|cause| [Some(cause), cause.alternative.as_deref()]).flatten();
-    let second = update.alternative.as_ref().filter(|own| own.through.is_none());
-    second.is_some_and(|own| suspects.any(|suspect| suspect.identity() == own.identity()))
+    let second = update.alternative.as_ref().filter(|second| second.through.is_none());
+    second.is_some_and(|second| suspects.any(|suspect| suspect.identity() == second.identity()))
 }
 
-/// How much the same error in another job speaks for the update. Unrelated jobs often end with the same exit code or
-/// fail a health check, so that counts only if the jobs have more in common. For exit code 1, a node is not enough.
-fn weight(other: &Problem, problem: &Problem, update: &ProblemCause, is_distinctive: bool) -> usize {
+/// Returns how much the same error in another job speaks for the update's innocence. Unrelated jobs often end with the
+/// same exit code or fail a health check, so that counts only if the jobs have more in common. For exit code 1, a node
+/// is not enough.
+fn weight(other: &ProblemRecord, problem: &ProblemRecord, update: &ProblemCause, is_distinctive: bool) -> usize {
     // Crashing tasks visit many nodes by chance, so only their present ones count here.
     let shares_node = other.evidence.nodes.iter().any(|node| problem.evidence.nodes.contains(node));
     if is_distinctive {
@@ -177,11 +193,12 @@ fn weight(other: &Problem, problem: &Problem, update: &ProblemCause, is_distinct
     usize::from(!other.never_worked && (is_beside || shares_suspect(other, update)))
 }
 
-fn begin_within(limit: SignedDuration, a: &Problem, b: &Problem) -> bool {
+fn begin_within(limit: SignedDuration, a: &ProblemRecord, b: &ProblemRecord) -> bool {
     are_within(limit, a.since, b.since)
 }
 
-/// A version that crashes within its first minute may be bad, even if it passed its health checks.
+/// Returns true if the version ran well for some time. One that crashes within its first minute may be bad, even if it
+/// passed its health checks.
 fn has_worked(update: &ProblemCause) -> bool {
     update.links.iter().filter_map(CauseLink::time_to_failure).any(|time| time >= TRIAL_RUN)
 }
@@ -190,7 +207,7 @@ fn are_within(limit: SignedDuration, a: Mark, b: Mark) -> bool {
     a.is_within(limit, b) && b.is_within(limit, a)
 }
 
-impl Problem {
+impl ProblemRecord {
     /// Returns false if the review does not compare the problem with those that have ended.
     pub(crate) fn bears_on_others(&self) -> bool {
         self.links.clues.error.is_some()
@@ -200,7 +217,8 @@ impl Problem {
         self.stage_facts().any(|stage| stage.explanation.is_from_earlier_release())
     }
 
-    /// Returns the IDs of the nodes that have the problem, and of those on which earlier attempts are known to have failed.
+    /// Returns the IDs of the nodes that have the problem, and of those on which earlier attempts are known to have
+    /// failed.
     fn failing_nodes(&self) -> impl Iterator<Item = &String> {
         self.evidence.nodes.iter().chain(self.links.clues.place.iter().flat_map(|place| &place.nodes))
     }
@@ -214,7 +232,7 @@ impl Problem {
         }
         let leading = self
             .stage_facts()
-            .position(|stage| stage.symptom.check().name() == self.check && stage.cause() == self.cause.as_ref());
+            .position(|stage| self.check == stage.symptom.check() && stage.cause() == self.cause.as_ref());
         let leading = leading.or_else(|| self.stage_facts().position(|stage| stage.cause() == self.cause.as_ref()));
         for (position, explanation) in revised {
             if Some(position) == leading {
@@ -226,7 +244,6 @@ impl Problem {
                 stage.explanation = Arc::new(explanation);
             }
         }
-        self.word();
     }
 }
 

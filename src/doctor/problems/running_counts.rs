@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::problem::Problem;
-use crate::doctor::checks::{EvalFlood, SchedulerPaused, Symptom};
+use super::record::ProblemRecord;
 
 /// Each count is `None` if the problem has no such fact. Ledgers store this type.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,30 +19,21 @@ pub(crate) struct RunningCounts {
 }
 
 impl RunningCounts {
-    pub(crate) fn of(problem: &Problem) -> Self {
+    pub(crate) fn of(problem: &ProblemRecord) -> Self {
         let others = problem.links.facts.as_ref().and_then(|facts| facts.others.as_ref());
-        let backlog = problem.stage_facts().find_map(|stage| match stage.symptom {
-            Symptom::EvalFlood(EvalFlood::Backlog(pending))
-            | Symptom::SchedulerPaused(SchedulerPaused { pending_evals: pending, .. }) => Some(pending),
-            _ => None,
-        });
+        let backlog = problem.stage_facts().find_map(|stage| stage.symptom.backlog());
         RunningCounts { others: others.map(|others| others.count), backlog }
     }
 
     /// Replaces the counts that the problem has. It adds no fact and removes none.
-    pub(crate) fn apply_to(self, problem: &mut Problem) {
+    pub(crate) fn apply_to(self, problem: &mut ProblemRecord) {
         let Some(facts) = problem.links.facts.as_mut().map(Arc::make_mut) else { return };
         if let Some((others, count)) = facts.others.as_mut().zip(self.others) {
             others.count = count;
         }
-        for stage in &mut facts.stages {
-            if let (
-                Symptom::EvalFlood(EvalFlood::Backlog(pending))
-                | Symptom::SchedulerPaused(SchedulerPaused { pending_evals: pending, .. }),
-                Some(count),
-            ) = (&mut stage.symptom, self.backlog)
-            {
-                *pending = count;
+        if let Some(evals) = self.backlog {
+            for stage in &mut facts.stages {
+                stage.symptom.set_backlog(evals);
             }
         }
     }

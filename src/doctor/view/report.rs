@@ -13,12 +13,13 @@ use crate::audit::fault::Fault;
 use crate::cluster::coverage::CoverageLimits;
 use crate::cluster::health::Mark;
 use crate::doctor::advice::final_pass;
-use crate::doctor::checks::CheckId;
+use crate::doctor::checks::CheckFamily;
 use crate::doctor::incidents::{self, Incident, IncidentSummary};
 use crate::doctor::problems::identity::assign_ids;
 use crate::doctor::problems::operations::complete_operations;
 use crate::doctor::problems::output::RolledBackOutput;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::problems::wrong_count;
 use crate::doctor::status::stops::JobStop;
 use crate::evidence::coverage::PartialSource;
@@ -118,15 +119,17 @@ impl Serialize for DoctorReport {
 
 impl DoctorReport {
     /// Builds a report of the problems and of the audit's `faults`. Its suggested commands name `path`.
-    pub fn new(mut problems: Vec<Problem>, faults: &[Fault], at: Mark, complete: bool, path: &Path) -> Self {
-        problems.extend(faults.iter().map(wrong_count::problem));
-        assign_ids(&mut problems);
-        final_pass(&mut problems);
-        complete_operations(&mut problems);
-        for problem in &mut problems {
-            problem.measure(at);
-            problem.links.clues.next = Some(problem.command_of_check());
-        }
+    pub fn new(problems: Vec<Problem>, faults: &[Fault], at: Mark, complete: bool, path: &Path) -> Self {
+        let records = problems.into_iter().map(Problem::into_record).chain(faults.iter().map(wrong_count::problem));
+        DoctorReport::of_records(records.collect(), at, complete, path)
+    }
+
+    /// Weighs the problems against each other, and renders them. Suggested commands name `path`.
+    pub(crate) fn of_records(mut records: Vec<ProblemRecord>, at: Mark, complete: bool, path: &Path) -> Self {
+        assign_ids(&mut records);
+        final_pass(&mut records);
+        complete_operations(&mut records);
+        let mut problems: Vec<_> = records.into_iter().map(|record| record.render(at)).collect();
         let incidents = incidents::find(&mut problems);
         let mut report = DoctorReport {
             complete,
@@ -231,13 +234,16 @@ impl DoctorReport {
 
     /// Returns a test that rejects the ended problem of a run if a problem of its parent continues it.
     fn distinct_filter(&self) -> impl Fn(&&Problem) -> bool {
-        let of_parents = self.problems.iter().filter(|problem| problem.check == CheckId::RunsFailing.name());
+        let of_parents = self.problems.iter().filter(|problem| problem.record.check.is_of(CheckFamily::FailedRuns));
         let by_start: BTreeMap<_, _> =
             of_parents.map(|parent| ((&parent.namespace, &parent.object, parent.since.index), parent)).collect();
         move |problem| {
             let Some(until) = problem.until else { return true };
             let [first, last] = [Index(0), until.index].map(|entry| (&problem.namespace, &problem.object, entry));
-            by_start.range(first..=last).next_back().is_none_or(|(_, parent)| !problem.is_continued_by(parent))
+            by_start
+                .range(first..=last)
+                .next_back()
+                .is_none_or(|(_, parent)| !problem.record.is_continued_by(&parent.record))
         }
     }
 

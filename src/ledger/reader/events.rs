@@ -66,7 +66,8 @@ impl LedgerFile {
         })
     }
 
-    /// Returns the index of the oldest event. It can precede the first entry, because snapshots show older versions of jobs.
+    /// Returns the index of the oldest event. It can precede the first entry, because snapshots show older versions of
+    /// jobs.
     pub fn first_event(&self) -> Result<Option<Index>, LedgerError> {
         self.query(store::event::search::first_index)
     }
@@ -134,8 +135,8 @@ impl LedgerFile {
         Ok(kept)
     }
 
-    /// Hands out the acts of single entries, merged with the `extra` ones. No lock is held while `take` runs, so a pager
-    /// cannot block a writer.
+    /// Hands out the acts of single entries, merged with the `extra` ones. No lock is held while `take` runs, so a
+    /// pager cannot block a writer.
     fn each_page<E: From<LedgerError>>(
         &self,
         subject: Option<&Subject>,
@@ -183,11 +184,12 @@ fn older_node_outages(conn: &Connection, node: &Id) -> Sqlite<Vec<Act>> {
     let last_unrecorded = Unrecorded::Nodes.through(conn)?.unwrap_or_default();
     let mut acts = Vec::new();
     for problem in store::problem::outages_of_node(conn, &node.to_string())? {
+        let text = problem.text();
         let target =
             Target { kind: TargetKind::Node, object: node.to_string(), name: problem.object, ..Target::default() };
-        acts.push(node_act(target.clone(), problem.since, problem.text.clone()));
+        acts.push(node_act(target.clone(), problem.since, text.clone()));
         if let Some(until) = problem.until {
-            acts.push(node_act(target, until, format!("[resolved] {}", problem.text)));
+            acts.push(node_act(target, until, format!("[resolved] {text}")));
         }
     }
     acts.retain(|act| act.at.index <= last_unrecorded);

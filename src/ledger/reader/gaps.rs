@@ -1,14 +1,15 @@
 //! Bounds the times of the problems that touch a gap. Here, a gap is any range between two states that no run has
 //! replayed. A problem that the later state lacks ended somewhere in it, or has gone on unseen.
 //!
-//! The reader does this, so it holds for the ledgers of every release, and follows a gap that a later run fills in part.
+//! The reader does this, so it holds for the ledgers of every release, and follows a gap that a later run fills in
+//! part.
 
 use std::collections::HashMap;
 
 use rusqlite::{Connection, Result as Sqlite};
 
 use super::health;
-use crate::doctor::{EndEvidence, Mark, Problem, ProblemKey, ProblemObject, StateGap};
+use crate::doctor::{EndEvidence, Mark, ProblemKey, ProblemObject, ProblemRecord, StateGap};
 use crate::ledger::store::health::HealthObject;
 use crate::ledger::store::job_row::JobValues;
 use crate::ledger::store::{self, NEVER};
@@ -46,7 +47,7 @@ impl StateGaps {
     }
 
     /// Returns the gap in which the problem ended, or may have.
-    fn gap_with_end(&self, conn: &Connection, problem: &Problem) -> Sqlite<Option<&StateGap>> {
+    fn gap_with_end(&self, conn: &Connection, problem: &ProblemRecord) -> Sqlite<Option<&StateGap>> {
         let Some(until) = problem.until else { return Ok(None) };
         let end = problem.closed().unwrap_or_default().max(until.index);
         let later = self.0.iter().skip(self.0.partition_point(|gap| gap.last_known.index < problem.since.index));
@@ -61,9 +62,9 @@ impl StateGaps {
         Ok(None)
     }
 
-    /// Corrects the times of a problem by the gaps, and says whether it may have outlasted one. Only the entries up to `now`
-    /// count as evidence that it ended.
-    pub fn bound(&self, conn: &Connection, problem: &mut Problem, others: &OpenTimes, now: Index) -> Sqlite<()> {
+    /// Corrects the times of a problem by the gaps, and says whether it may have outlasted one. Only the entries up to
+    /// `now` count as evidence that it ended.
+    pub fn bound(&self, conn: &Connection, problem: &mut ProblemRecord, others: &OpenTimes, now: Index) -> Sqlite<()> {
         StateGap::correct_times(&self.0, problem);
         let Some(gap) = self.gap_with_end(conn, problem)? else { return Ok(()) };
         // The lowest count is the one that was known before the gap.
@@ -102,7 +103,7 @@ struct OpenTime {
 
 impl OpenTimes {
     /// The problems must be added in order of their starts.
-    pub fn add(&mut self, problem: &Problem) {
+    pub fn add(&mut self, problem: &ProblemRecord) {
         let times = self.0.entry(problem.key()).or_default();
         let closed = problem.closed().unwrap_or(Index(u64::MAX));
         let all_closed = times.last().map_or(closed, |earlier| earlier.all_closed.max(closed));
@@ -110,7 +111,7 @@ impl OpenTimes {
     }
 
     /// Returns true if another problem with the same key was open after the entry `at`.
-    fn has_other(&self, problem: &Problem, at: Index) -> bool {
+    fn has_other(&self, problem: &ProblemRecord, at: Index) -> bool {
         let Some(times) = self.0.get(&problem.key()) else { return false };
         let begun = &times[..times.partition_point(|time| time.since <= at)];
         let mut latest = begun.iter().rev().take_while(|time| time.all_closed > at);
@@ -121,7 +122,7 @@ impl OpenTimes {
 /// Collects what the ledger shows of a problem's object from the snapshot after a gap up to the entry `seen_through`.
 fn end_evidence(
     conn: &Connection,
-    problem: &Problem,
+    problem: &ProblemRecord,
     others: &OpenTimes,
     gap: StateGap,
     seen_through: Index,
@@ -144,7 +145,7 @@ fn end_evidence(
     })
 }
 
-fn health_object(problem: &Problem) -> Option<HealthObject<'_>> {
+fn health_object(problem: &ProblemRecord) -> Option<HealthObject<'_>> {
     let (kind, id) = match problem.object_kind {
         ProblemObject::Job => ("job", &problem.object),
         ProblemObject::Node => ("node", problem.evidence.nodes.first()?),
@@ -158,7 +159,7 @@ fn is_long_running(job: &JobValues) -> bool {
 }
 
 /// Returns the problem's job as it last existed by the entry `at`.
-fn job_at(conn: &Connection, problem: &Problem, at: Index) -> Sqlite<Option<JobValues>> {
+fn job_at(conn: &Connection, problem: &ProblemRecord, at: Index) -> Sqlite<Option<JobValues>> {
     match job_key(problem) {
         Some(job) if problem.object_kind == ProblemObject::Job => store::job_row::last_replayed(conn, &job, at),
         _ => Ok(None),
@@ -166,12 +167,12 @@ fn job_at(conn: &Connection, problem: &Problem, at: Index) -> Sqlite<Option<JobV
 }
 
 /// Returns the moment since which the problem's job had lacked nothing by the entry `at`.
-fn recovery(conn: &Connection, problem: &Problem, at: Index) -> Sqlite<Option<Mark>> {
+fn recovery(conn: &Connection, problem: &ProblemRecord, at: Index) -> Sqlite<Option<Mark>> {
     let Some(job) = job_key(problem) else { return Ok(None) };
     let since = store::health::whole_since(conn, &job, problem.since.index, at)?;
     since.map(|index| store::times::mark(conn, index)).transpose()
 }
 
-fn job_key(problem: &Problem) -> Option<JobKey> {
+fn job_key(problem: &ProblemRecord) -> Option<JobKey> {
     Some(JobKey::new(problem.namespace.as_deref()?, &*problem.object))
 }

@@ -2,16 +2,21 @@
 
 use super::LedgerFile;
 use super::gaps::{OpenTimes, StateGaps};
-use crate::doctor::{Mark, Problem};
+use crate::doctor::{Mark, Problem, ProblemRecord};
 use crate::ledger::unrecorded::Unrecorded;
 use crate::ledger::{LedgerError, LedgerSummary, RangeCoverage, store, summary};
 use crate::types::Index;
 
 impl LedgerFile {
-    /// Returns the problems that were known by the entry `until`, as they were then. One that an older schema recorded has
-    /// its latest wording.
+    /// Returns the problems that were known by the entry `until`, as they were then. One that an older schema recorded
+    /// has its latest wording.
     pub fn problems(&self, until: Index) -> Result<Vec<Problem>, LedgerError> {
         let now = self.mark(until)?;
+        Ok(self.problem_records(until)?.into_iter().map(|record| record.render(now)).collect())
+    }
+
+    /// Works like [`LedgerFile::problems`], without rendering them.
+    pub(crate) fn problem_records(&self, until: Index) -> Result<Vec<ProblemRecord>, LedgerError> {
         self.read(|conn| {
             let has_revisions = !Unrecorded::Revisions.reaches(conn, until)? && until < self.last;
             let gaps = StateGaps::read(conn)?;
@@ -30,11 +35,10 @@ impl LedgerFile {
                         let Some(earlier) = store::problem_revision::described_at(conn, &problem, until)? else {
                             continue;
                         };
-                        problem = earlier.worded();
+                        problem = earlier;
                     }
                 }
                 gaps.bound(conn, &mut problem, &open_times, until)?;
-                problem.measure(now);
                 problems.push(problem);
             }
             Ok(problems)
@@ -68,8 +72,8 @@ impl LedgerFile {
         self.query(|conn| store::times::mark(conn, index))
     }
 
-    /// Returns a warning if no run has looked for problems at some of the entries from `first` to `last`. The entries that
-    /// the ledger lacks do not count.
+    /// Returns a warning if no run has looked for problems at some of the entries from `first` to `last`. The entries
+    /// that the ledger lacks do not count.
     pub fn unexamined(&self, first: Index, last: Index) -> Result<Option<String>, LedgerError> {
         self.read(|conn| {
             // A log has no problems from before its first state either.

@@ -16,10 +16,11 @@ use super::pacing::{CheckpointPacing, FlushPacing};
 use crate::audit::fault::negative::NegativeChildren;
 use crate::audit::{Audited, FaultObserver};
 use crate::doctor::{
-    CommandSource, DescriptionSource, Doctor, DoctorReport, IncidentWatch, Problem, ProblemRevision, wrong_count,
+    CommandSource, DescriptionSource, Doctor, DoctorReport, IncidentWatch, ProblemRecord, ProblemRevision, wrong_count,
 };
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
+use crate::evidence::server_files::ServerFiles;
 use crate::evidence::{Damage, Evidence, Record};
 use crate::fsm::state::State;
 use crate::ledger::writer::{Commit, FoundFaults, FoundStretches, Observations};
@@ -34,8 +35,8 @@ use crate::types::{Index, JobKey, Term, Version};
 
 const ENTRIES_PER_HANDOVER: usize = 2048;
 
-/// The history looks for restarts and shortfalls that have become final only if a few hundred entries have come since it
-/// last did. The commit must find all of them, so no handover looks for them this close to the end of the replay.
+/// The history looks for restarts and shortfalls that have become final only if a few hundred entries have come since
+/// it last did. The commit must find all of them, so no handover looks for them this close to the end of the replay.
 const UNSETTLED_ENTRIES: u64 = 1024;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -64,7 +65,7 @@ pub struct Recorder<'b> {
     /// Each change in the description of a wrong count since the last handover.
     count_revisions: Rc<RefCell<Vec<ProblemRevision>>>,
     /// The problems that have ended since the last diagnosis.
-    ended: Vec<Problem>,
+    ended: Vec<ProblemRecord>,
     /// The entry of the checkpoint that the doctor is to resume from.
     checkpoint: Option<Index>,
     /// The entries of the snapshots that the log had when the replay began.
@@ -167,7 +168,7 @@ impl<'b> Recorder<'b> {
     /// Returns an observer for the audit, which notes each change in the description of a wrong count.
     pub(super) fn fault_observer(&self) -> FaultObserver {
         let revisions = self.count_revisions.clone();
-        let mut open: HashMap<JobKey, Arc<Problem>> = HashMap::new();
+        let mut open: HashMap<JobKey, Arc<ProblemRecord>> = HashMap::new();
         Box::new(move |at, job, fault| {
             let earlier = open.remove(job);
             let Some(fault) = fault else { return };
@@ -216,7 +217,8 @@ impl<'b> Recorder<'b> {
         self.entries_since_handover >= self.entries_per_handover
     }
 
-    /// Gives the writer the acts and observations that have accumulated. This can follow any entry, also one without a state.
+    /// Gives the writer the acts and observations that have accumulated. This can follow any entry, also one without a
+    /// state.
     fn hand_over(&mut self) {
         let observations = self.take_observations();
         self.writer.write_ahead(&mut self.history.acts, observations);
@@ -301,6 +303,8 @@ impl<'b> Recorder<'b> {
         let revisions = self.history.revisions.as_mut();
         let is_reported = self.delivery == FindingDelivery::Returned;
         let now = self.doctor.now().index;
+        // A change of the files beside the log comes without a new entry, so no later flush would be due for it.
+        let can_wait = self.flushes.as_ref().is_some_and(|flushes| !flushes.has_flushed(now));
         let commit = Commit {
             state,
             acts,
@@ -314,7 +318,7 @@ impl<'b> Recorder<'b> {
             problems,
             doctor: &mut self.doctor,
             wants_checkpoint: self.pacing.is_due() && !self.pacing.has_saved(now),
-            durability: if self.flushes.is_some() { Durability::Deferred } else { Durability::Flushed },
+            durability: if can_wait { Durability::Deferred } else { Durability::Flushed },
         };
         let result = self.writer.commit(commit, notes)?;
         self.note_ended(&result.healed_counts);
@@ -324,10 +328,11 @@ impl<'b> Recorder<'b> {
         Ok(())
     }
 
-    /// Keeps the ended ones among these problems for the next diagnosis. The first diagnosis reads them from the ledger.
-    fn note_ended(&mut self, problems: &[Problem]) {
+    /// Keeps the ended ones among these problems for the next diagnosis. The first diagnosis reads them from the
+    /// ledger.
+    fn note_ended(&mut self, problems: &[ProblemRecord]) {
         if self.has_diagnosed {
-            self.ended.extend(problems.iter().filter(|problem| !problem.open).cloned().map(Problem::identified));
+            self.ended.extend(problems.iter().filter(|problem| !problem.open).cloned().map(ProblemRecord::identified));
         }
     }
 
@@ -447,6 +452,10 @@ impl Subscriber for Recorder<'_> {
             subscriber.refreshed(evidence);
         }
         self.pacing.note_snapshots(evidence);
+    }
+
+    fn server_files(&mut self, files: &ServerFiles, state: &State) {
+        self.doctor.server_files(files, state);
     }
 
     fn reconstructed(&mut self, reconstruction: &Arc<Reconstruction>) {

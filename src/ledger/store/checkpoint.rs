@@ -12,7 +12,7 @@ use crate::types::Index;
 
 /// A checkpoint has the doctor's own types, so only the release that wrote it can read it. The suffix rises
 /// when those types change and the version does not.
-const RELEASE: &str = concat!(env!("CARGO_PKG_VERSION"), "+13");
+const RELEASE: &str = concat!(env!("CARGO_PKG_VERSION"), "+14");
 
 /// A row without the doctor's memory.
 #[derive(Clone, Copy)]
@@ -48,7 +48,12 @@ pub(crate) fn save(conn: &Connection, row: CheckpointRow, memory: &impl Serializ
                       SELECT coalesce(max(idx), -1) FROM checkpoint WHERE idx <= (SELECT idx FROM proven)
                       UNION SELECT coalesce(min(idx), -1) FROM checkpoint WHERE idx > (SELECT idx FROM proven))";
     conn.run(remove, [RELEASE])?;
-    insert!(conn, "INSERT OR REPLACE INTO checkpoint", { idx: row.index, base_idx: row.base, raftscope: RELEASE, doctor: block })
+    insert!(conn, "INSERT OR REPLACE INTO checkpoint", {
+        idx: row.index,
+        base_idx: row.base,
+        raftscope: RELEASE,
+        doctor: block,
+    })
 }
 
 /// The text is compressed while it is written, because it is more than ten times as large as the result.

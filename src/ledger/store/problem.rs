@@ -9,7 +9,7 @@ use rusqlite::{Connection, Params, Result, Row};
 
 use super::sql::{CachedQueries, ReadColumns, values};
 use super::stored_json;
-use crate::doctor::{Mark, Problem};
+use crate::doctor::{Mark, Problem, ProblemRecord};
 use crate::types::{Index, JobKey};
 
 #[derive(Clone, PartialEq)]
@@ -18,7 +18,7 @@ pub(crate) struct ProblemRow {
     pub id: Option<i64>,
     /// The first entry at which a run knew the problem. It is later than the start if the run found it under way.
     pub found: Index,
-    pub problem: Problem,
+    pub problem: ProblemRecord,
 }
 
 impl ProblemRow {
@@ -34,28 +34,28 @@ impl ProblemRow {
     }
 
     /// Returns this row, extended by what a later run says of the same problem.
-    pub fn continued(&self, later: &Problem) -> Self {
+    pub fn continued(&self, later: &ProblemRecord) -> Self {
         ProblemRow { problem: self.problem.joined(later), ..*self }
     }
 }
 
 /// Returns true unless the problem was known to have ended by this entry.
-pub(crate) fn outlasts(problem: &Problem, entry: Index) -> bool {
+pub(crate) fn outlasts(problem: &ProblemRecord, entry: Index) -> bool {
     problem.closed().is_none_or(|closed| closed > entry)
 }
 
 const SELECT: &str = "SELECT id, found_idx, json, object FROM problem";
 
 fn read(row: &Row<'_>) -> Result<ProblemRow> {
-    read_with(row, row.json_at::<Problem>(2)?.worded())
+    read_with(row, row.json_at::<ProblemRecord>(2)?)
 }
 
 /// Reads a row whose JSON has been parsed already.
-fn read_with(row: &Row<'_>, problem: Problem) -> Result<ProblemRow> {
+fn read_with(row: &Row<'_>, problem: ProblemRecord) -> Result<ProblemRow> {
     Ok(ProblemRow { id: row.get(0)?, found: row.index_at(1)?, problem })
 }
 
-fn problems_where(conn: &Connection, condition: &str, values: impl Params) -> Result<Vec<Problem>> {
+fn problems_where(conn: &Connection, condition: &str, values: impl Params) -> Result<Vec<ProblemRecord>> {
     conn.rows(&format!("{SELECT} WHERE {condition}"), values, |row| Ok(read(row)?.problem))
 }
 
@@ -64,22 +64,22 @@ pub(crate) fn count(conn: &Connection) -> Result<i64> {
 }
 
 /// Returns the problems that began by the entry `last`, in order.
-pub(crate) fn begun_by(conn: &Connection, last: Index) -> Result<Vec<Problem>> {
+pub(crate) fn begun_by(conn: &Connection, last: Index) -> Result<Vec<ProblemRecord>> {
     problems_where(conn, "idx <= ? ORDER BY idx, id", values![last])
 }
 
 /// Returns the problems that were known to be open right after an entry.
-pub(crate) fn open_at(conn: &Connection, entry: Index) -> Result<Vec<Problem>> {
+pub(crate) fn open_at(conn: &Connection, entry: Index) -> Result<Vec<ProblemRecord>> {
     problems_where(conn, "(closed_idx IS NULL OR closed_idx > ?1) AND found_idx <= ?1", values![entry])
 }
 
 /// Returns the problems that have ended most recently.
-pub(crate) fn recently_ended(conn: &Connection) -> Result<Vec<Problem>> {
+pub(crate) fn recently_ended(conn: &Connection) -> Result<Vec<ProblemRecord>> {
     problems_where(conn, "until_idx NOT NULL ORDER BY until_idx DESC LIMIT 20000", [])
 }
 
 /// Returns each time that the node with this ID was down.
-pub(crate) fn outages_of_node(conn: &Connection, node: &str) -> Result<Vec<Problem>> {
+pub(crate) fn outages_of_node(conn: &Connection, node: &str) -> Result<Vec<ProblemRecord>> {
     problems_where(conn, "check_name = 'node_down' AND json ->> '$.evidence.nodes[0]' = ?", [node])
 }
 
@@ -119,9 +119,10 @@ pub(crate) fn wrong_counts(conn: &Connection, job: &JobKey, first: Index) -> Res
     conn.rows(&sql, values![job.id, Problem::WRONG_COUNT, job.namespace, first], read)
 }
 
-/// Reads the problems that were closed last. It keeps them by their JSON, because the next commit mostly reads the same.
+/// Reads the problems that were closed last. It keeps them by their JSON, because the next commit mostly reads the
+/// same.
 #[derive(Default)]
-pub(crate) struct ClosedProblemCache(HashMap<String, Problem>);
+pub(crate) struct ClosedProblemCache(HashMap<String, ProblemRecord>);
 
 impl ClosedProblemCache {
     /// Returns at most `limit` problems that were closed by an entry, the latest first.
@@ -157,15 +158,15 @@ pub(crate) fn insert(conn: &Connection, row: &ProblemRow) -> Result<()> {
                  FROM (SELECT ?5 AS p)";
     let problem = &row.problem;
     let until_time = problem.until.and_then(|until| until.time);
-    let json = stored_json::to_string(&problem.as_stored()).map_err(stored_json::failed)?;
+    let json = stored_json::to_string(&problem.as_row()).map_err(stored_json::failed)?;
     conn.run(sql, values![row.id, problem.since.time, until_time, row.found, json, problem.closed()])
 }
 
 /// Deletes an ended row with the same start, because a problem that comes back had not ended after all.
 fn withdraw_ending(conn: &Connection, row: &ProblemRow) -> Result<()> {
-    let Problem { id, check, namespace, object, since, .. } = &row.problem;
+    let ProblemRecord { id, check, namespace, object, since, .. } = &row.problem;
     let sql = "DELETE FROM problem
                 WHERE object = ?1 AND (check_name = ?2 OR json ->> 'id' = ?7) AND namespace IS ?3 AND idx = ?4
                   AND time IS ?5 AND until_idx BETWEEN ?4 AND ?6";
-    conn.run(sql, values![object, check, namespace, since.index, since.time, row.found, id])
+    conn.run(sql, values![object, check.name(), namespace, since.index, since.time, row.found, id])
 }

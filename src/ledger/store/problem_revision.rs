@@ -12,7 +12,7 @@ use serde_json::value::RawValue;
 
 use super::sql::{CachedQueries, insert, json_list, values};
 use super::stored_json;
-use crate::doctor::{Problem, ProblemRevision, RunningCounts};
+use crate::doctor::{ProblemRecord, ProblemRevision, RunningCounts};
 use crate::types::Index;
 
 /// A block has at most this many revisions, because a recorder rewrites the last block of a problem at each commit.
@@ -29,10 +29,10 @@ struct BlockKey<'p> {
 }
 
 impl<'p> BlockKey<'p> {
-    fn of(problem @ Problem { object, namespace, since, .. }: &'p Problem) -> Self {
+    fn of(problem @ ProblemRecord { object, namespace, since, .. }: &'p ProblemRecord) -> Self {
         BlockKey {
             object,
-            check: if problem.links.facts.is_some() { problem.topic() } else { &problem.check },
+            check: if problem.links.facts.is_some() { problem.topic() } else { problem.check.name() },
             namespace: namespace.as_deref(),
             since: since.index,
         }
@@ -49,9 +49,6 @@ struct StoredRevision<P> {
     #[serde(skip_serializing_if = "Option::is_none")]
     counts: Option<RunningCounts>,
 }
-
-#[derive(Serialize, Deserialize)]
-struct StoredDescription(#[serde(serialize_with = "Problem::serialize_stored")] Arc<Problem>);
 
 /// Adds revisions, which are in order, at entries that have none. With `fills_blocks`, they first fill up each
 /// problem's last block, which must be decoded and written again.
@@ -96,12 +93,12 @@ pub(crate) fn remove(conn: &Connection, first: Index, last: Index) -> Result<()>
 }
 
 /// Returns a problem as the doctor described it after the entry `at`, or `None` if the doctor had not found it yet.
-pub(crate) fn described_at(conn: &Connection, problem: &Problem, at: Index) -> Result<Option<Problem>> {
+pub(crate) fn described_at(conn: &Connection, problem: &ProblemRecord, at: Index) -> Result<Option<ProblemRecord>> {
     let Some(earlier) = last_revision(conn, problem, at)? else { return Ok(None) };
     let earlier = earlier.problem();
     if earlier.since != problem.since {
         // Another copy has since shown an earlier start, and the cause and the ID that go with it.
-        return Ok(Some(Problem {
+        return Ok(Some(ProblemRecord {
             since: problem.since,
             cause: problem.cause.clone(),
             id: problem.id.clone(),
@@ -109,7 +106,7 @@ pub(crate) fn described_at(conn: &Connection, problem: &Problem, at: Index) -> R
         }));
     }
     if earlier.links.facts.is_some() {
-        return Ok(Some(Problem { id: problem.id.clone(), ..earlier }));
+        return Ok(Some(ProblemRecord { id: problem.id.clone(), ..earlier }));
     }
     Ok(Some(earlier))
 }
@@ -117,7 +114,7 @@ pub(crate) fn described_at(conn: &Connection, problem: &Problem, at: Index) -> R
 /// A run that began later saw a later start of the problem, so a block with a later start counts too, unless another
 /// problem begins there. An older schema filed the revisions of an outage under its check of that time, so the blocks
 /// of the topic's other checks count last.
-fn last_revision(conn: &Connection, problem: &Problem, at: Index) -> Result<Option<ProblemRevision>> {
+fn last_revision(conn: &Connection, problem: &ProblemRecord, at: Index) -> Result<Option<ProblemRevision>> {
     let sql = "WITH same(name) AS (SELECT value FROM json_each(?7) UNION SELECT ?6)
                SELECT block FROM problem_revision r
                 WHERE object = ?1 AND check_name IN same AND namespace IS ?3 AND idx BETWEEN ?5 AND ?4
@@ -126,10 +123,10 @@ fn last_revision(conn: &Connection, problem: &Problem, at: Index) -> Result<Opti
                            WHERE object = ?1 AND check_name IN same AND namespace IS ?3 AND idx = r.since_idx)))
                   AND (check_name IN (?2, ?6) OR ?8)
                 ORDER BY check_name IN (?2, ?6) DESC, idx DESC, id DESC LIMIT 1";
-    let Problem { check, namespace, object, since, links, .. } = problem;
+    let ProblemRecord { check, namespace, object, since, links, .. } = problem;
     let checks = json_list(problem.checks_of_topic());
     let has_facts = links.facts.is_some();
-    let values = values![object, check, namespace, at, since.index, problem.topic(), checks, has_facts];
+    let values = values![object, check.name(), namespace, at, since.index, problem.topic(), checks, has_facts];
     let revisions = conn.first_row(sql, values, read_block)?.unwrap_or_default();
     Ok(revisions.into_iter().rfind(|revision| revision.at <= at))
 }
@@ -160,8 +157,8 @@ fn read_block(row: &Row<'_>) -> Result<Vec<ProblemRevision>> {
 
 /// Leaves out each description that equals the one before it, and each revision that then says nothing new.
 ///
-/// This compares descriptions as they are stored. A run that continues from a checkpoint lacks their other fields, and so
-/// can take an unchanged problem for a revised one.
+/// This compares descriptions as they are stored. A run that continues from a checkpoint lacks their other fields, and
+/// so can take an unchanged problem for a revised one.
 fn without_repeats(revisions: &[ProblemRevision]) -> io::Result<Vec<StoredRevision<Box<RawValue>>>> {
     let mut stored = Vec::with_capacity(revisions.len());
     let mut previous: Option<&ProblemRevision> = None;
@@ -169,7 +166,7 @@ fn without_repeats(revisions: &[ProblemRevision]) -> io::Result<Vec<StoredRevisi
     for revision @ ProblemRevision { at, description, counts } in revisions {
         let mut problem = None;
         if previous.is_none_or(|previous| !Arc::ptr_eq(&previous.description, description)) {
-            let json = stored_json::to_string(&StoredDescription(description.clone()))?;
+            let json = stored_json::to_string(description)?;
             if json != previous_json {
                 previous_json.clone_from(&json);
                 problem = Some(RawValue::from_string(json)?);
@@ -185,12 +182,12 @@ fn without_repeats(revisions: &[ProblemRevision]) -> io::Result<Vec<StoredRevisi
 
 fn decode(block: &[u8]) -> io::Result<Vec<ProblemRevision>> {
     // The JSON is parsed from text, as in the table `problem`, so that only one parser of problems is compiled.
-    let stored: Vec<StoredRevision<StoredDescription>> =
+    let stored: Vec<StoredRevision<Arc<ProblemRecord>>> =
         serde_json::from_str(&io::read_to_string(zstd::Decoder::new(block)?)?)?;
     let mut revisions: Vec<ProblemRevision> = Vec::with_capacity(stored.len());
     for StoredRevision { at, problem, counts } in stored {
         let description = match (problem, revisions.last()) {
-            (Some(StoredDescription(description)), _) => description,
+            (Some(description), _) => description,
             (None, Some(previous)) => previous.description.clone(),
             (None, None) => return Err(io::Error::other("a block of revisions begins without a problem")),
         };

@@ -11,7 +11,7 @@ use crate::audit::Audited;
 use crate::audit::fault::Fault;
 use crate::audit::fault::negative::NegativeChildren;
 use crate::audit::words::job_name;
-use crate::doctor::{Problem, wrong_count};
+use crate::doctor::{ProblemRecord, wrong_count};
 use crate::fsm::state::State;
 use crate::ledger::alarms::{self, OpenAlarms};
 use crate::ledger::findings::{self, FindingBatch, MergedJob, Side};
@@ -31,7 +31,7 @@ pub(super) struct FindingWriter {
     /// The next commit gives these warnings.
     pub warnings: Vec<String>,
     /// The problem of each fault that was open at the last commit.
-    open_problems: BTreeMap<JobKey, Problem>,
+    open_problems: BTreeMap<JobKey, ProblemRecord>,
 }
 
 impl FindingWriter {
@@ -61,8 +61,8 @@ impl FindingWriter {
         alarms::mark_known(run.conn(), audited, last, |fault| is_stored(fault, &merged))
     }
 
-    /// Merges a batch with the ledger's rows, and gives its faults what only the ledger knows. With the `version` of Nomad,
-    /// this also saves the problems that `doctor` makes of the faults.
+    /// Merges a batch with the ledger's rows, and gives its faults what only the ledger knows. With the `version` of
+    /// Nomad, this also saves the problems that `doctor` makes of the faults.
     pub fn write(&mut self, run: &Run<'_>, batch: &mut FindingBatch<'_>, version: Option<Version>) -> Sqlite<()> {
         if !run.ranges.has_base {
             return Ok(());
@@ -78,12 +78,12 @@ impl FindingWriter {
         Ok(())
     }
 
-    pub fn open_problems(&self) -> impl Iterator<Item = &Problem> {
+    pub fn open_problems(&self) -> impl Iterator<Item = &ProblemRecord> {
         self.open_problems.values()
     }
 
     /// Renews the problems of the open faults after a batch was written, and returns those of the healed ones.
-    pub fn renew_problems(&mut self, batch: &mut FindingBatch<'_>, version: Version) -> Vec<Problem> {
+    pub fn renew_problems(&mut self, batch: &mut FindingBatch<'_>, version: Version) -> Vec<ProblemRecord> {
         self.open_problems.retain(|job, _| batch.changed.is_some_and(|changed| !changed.jobs.contains(job)));
         let mut healed = Vec::new();
         for fault in &mut batch.audited.faults {
@@ -128,7 +128,8 @@ impl FindingWriter {
 
 fn removal_warning(fault: &FaultRow) -> String {
     format!(
-        "removed a fault from the ledger: an earlier copy showed a wrong count of {} since entry {}, and this log does not",
+        "removed a fault from the ledger: an earlier copy showed a wrong count of {} since entry {}, and this log \
+         does not",
         job_name(&fault.job),
         fault.since.at.index
     )

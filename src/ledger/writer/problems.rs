@@ -17,7 +17,7 @@ use self::unseen::ProblemForecast;
 use self::weighing::EndedProblems;
 use super::commit::Observations;
 use super::run::Run;
-use crate::doctor::{Problem, ProblemRevision, RecordedProblems, StatusChange};
+use crate::doctor::{ProblemRecord, ProblemRevision, RecordedProblems, StatusChange};
 use crate::ledger::store;
 use crate::ledger::store::problem::outlasts;
 use crate::ledger::unrecorded::Unrecorded;
@@ -38,7 +38,7 @@ pub(super) struct ProblemWriter {
 struct SavedProblems {
     /// The entry after which these were the problems.
     end: Index,
-    problems: Vec<Problem>,
+    problems: Vec<ProblemRecord>,
 }
 
 /// Rows that wait until it is known whether they replace the ledger's.
@@ -124,7 +124,8 @@ impl ProblemWriter {
             None if ranges.reaches_ledger_end(ranges.end) => ranges.end,
             None => return Ok(None),
         };
-        let problems = store::problem::open_at(run.conn(), handed_over)?.into_iter().map(Problem::identified).collect();
+        let problems =
+            store::problem::open_at(run.conn(), handed_over)?.into_iter().map(ProblemRecord::identified).collect();
         Ok(Some(RecordedProblems {
             problems,
             known_through: store::states::before(run.conn(), handed_over)?,
@@ -136,8 +137,8 @@ impl ProblemWriter {
     pub fn write_observations(&mut self, run: &Run<'_>, observations: Observations) -> Sqlite<()> {
         self.revisions.rows.extend(observations.revisions);
         self.health.rows.extend(observations.health);
-        // The first call after a commit fills up the last blocks of revisions, because frequent commits would leave many
-        // tiny ones. Later calls are thousands of entries apart.
+        // The first call after a commit fills up the last blocks of revisions, because frequent commits would leave
+        // many tiny ones. Later calls are thousands of entries apart.
         let fills_blocks = self.revisions.replaced_through.is_none();
         let first = self.first_replaced(run, Unrecorded::Revisions);
         if let Some(due) = self.revisions.take_due(run, Unrecorded::Revisions, first, |revision| revision.at) {
@@ -170,7 +171,12 @@ impl ProblemWriter {
     }
 
     /// Saves the problems before a commit. They are the open ones, and at least those that ended since the last call.
-    pub fn write(&mut self, run: &Run<'_>, mut problems: Vec<Problem>, forecast: ProblemForecast<'_>) -> Sqlite<()> {
+    pub fn write(
+        &mut self,
+        run: &Run<'_>,
+        mut problems: Vec<ProblemRecord>,
+        forecast: ProblemForecast<'_>,
+    ) -> Sqlite<()> {
         if !run.ranges.has_base {
             return Ok(());
         }
@@ -179,14 +185,9 @@ impl ProblemWriter {
         self.ended.weigh_with(run.conn(), &mut problems, from)?;
         problems.retain(|problem| problem.since.index <= run.ranges.end);
         problems.sort_by_key(|problem| (problem.open, problem.until.map(|until| until.index)));
-        // A duration grows with every entry, so readers work it out.
-        for problem in &mut problems {
-            problem.seconds = None;
-            problem.shortfall = None;
-            problem.availability = None;
-        }
+
         // `wrong_counts.rs` writes the wrong counts, from the stored faults.
-        problems.retain(|problem| problem.check != Problem::WRONG_COUNT && outlasts(problem, from));
+        problems.retain(|problem| !problem.is_wrong_count() && outlasts(problem, from));
         let objects = match &self.saved {
             // Beyond the ledger's earlier end, its open problems are exactly those of the last commit.
             Some(saved) if run.ranges.is_past_ledger(from) => {
@@ -207,15 +208,15 @@ fn is_base_new(run: &Run<'_>) -> bool {
 }
 
 /// Returns the names of the objects whose problems differ between two commits.
-fn changed_objects(before: &[Problem], now: &[Problem]) -> HashSet<String> {
+fn changed_objects(before: &[ProblemRecord], now: &[ProblemRecord]) -> HashSet<String> {
     let before = by_object(before);
     let now = by_object(now);
     let objects = before.keys().chain(now.keys());
     objects.filter(|object| before.get(*object) != now.get(*object)).map(|object| (*object).to_owned()).collect()
 }
 
-fn by_object(problems: &[Problem]) -> HashMap<&str, Vec<&Problem>> {
-    let mut by_object: HashMap<&str, Vec<&Problem>> = HashMap::new();
+fn by_object(problems: &[ProblemRecord]) -> HashMap<&str, Vec<&ProblemRecord>> {
+    let mut by_object: HashMap<&str, Vec<&ProblemRecord>> = HashMap::new();
     for problem in problems {
         by_object.entry(&problem.object).or_default().push(problem);
     }

@@ -1,7 +1,8 @@
-//! A *run* merges one copy of the log into the ledger. This file has what all writers know of it, which is that copy and
-//! the ranges that it has written so far.
+//! A *run* merges one copy of the log into the ledger. This file has what all writers know of it, which is that copy
+//! and the ranges that it has written so far.
 
 use std::ops::RangeInclusive;
+use std::path::Path;
 use std::sync::Arc;
 
 use rusqlite::{Connection, Result as Sqlite};
@@ -45,18 +46,29 @@ pub(super) struct LogCopy<'b> {
     pub is_damaged: bool,
     /// True if the log was printed as JSON, and so has other bytes than its server wrote.
     pub is_json: bool,
+    /// The absolute path under which the copy can be added again. A pipe has none.
+    pub path: Option<String>,
 }
 
 impl LogCopy<'_> {
     pub fn set_evidence(&mut self, evidence: &Arc<Evidence>) {
         self.is_json = evidence.log.facts().json.is_some();
+        self.path = path_on_disk(Path::new(&evidence.window.path));
         self.evidence = Some(evidence.clone());
     }
+}
+
+/// The path of a log in an archive goes on inside that archive, so this returns the archive's own.
+fn path_on_disk(log: &Path) -> Option<String> {
+    let path = if log.is_dir() { log } else { log.ancestors().find(|path| path.is_file())? };
+    Some(std::path::absolute(path).ok()?.display().to_string())
 }
 
 #[derive(Default)]
 pub(super) struct RunRanges {
     /// The last entry or snapshot that the ledger had before this run. It is `None` for a new ledger.
+    pub ledger_last_at_start: Option<Index>,
+    /// This is the same index, until the run removes the ledger's last entries. It is then the last one that is left.
     pub ledger_last: Option<Index>,
     /// True once the replay has come to a state of the current history.
     pub has_base: bool,
@@ -113,7 +125,7 @@ impl Run<'_> {
             ledger,
             copy: LogCopy { types, ..LogCopy::default() },
             rules,
-            ranges: RunRanges { ledger_last: last, ..RunRanges::default() },
+            ranges: RunRanges { ledger_last_at_start: last, ledger_last: last, ..RunRanges::default() },
             removed: RemovedEntries::default(),
             details: EntryDetails::default(),
             has_committed: false,

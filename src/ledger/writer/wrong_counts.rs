@@ -1,11 +1,12 @@
-//! Keeps the problems of the check `wrong_count` in step with the stored faults, so that `doctor` says what `audit` says.
+//! Keeps the problems of the check `wrong_count` in step with the stored faults, so that `doctor` says what `audit`
+//! says.
 
 use rusqlite::{Connection, Result as Sqlite};
 
 use super::run::Run;
 use crate::audit::fault::{DatedEntry, Fault, FaultEnd, WrongCount};
 use crate::audit::finding::{Counter, Finding, FindingKind, UNKNOWN_RESULT};
-use crate::doctor::{Mark, Problem, final_pass, wrong_count};
+use crate::doctor::{Mark, ProblemRecord, final_pass, wrong_count};
 use crate::ledger::findings::MergedJob;
 use crate::ledger::store;
 use crate::ledger::store::fault::FaultRow;
@@ -53,20 +54,20 @@ pub(super) fn write(run: &Run<'_>, merged: &MergedJob, first: Index, version: Ve
 
 /// Returns true if the stored problem can stay. A migration keeps an ended problem in the words of its release, as long
 /// as its start, its end and its cause stay.
-fn is_stored_alike(run: &Run<'_>, stored: &Problem, found: &Problem) -> bool {
+fn is_stored_alike(run: &Run<'_>, stored: &ProblemRecord, found: &ProblemRecord) -> bool {
     if run.ledger.is_migrating && !stored.open {
-        let entries = |problem: &Problem| {
+        let entries = |problem: &ProblemRecord| {
             let cause = problem.cause.as_ref().map(|cause| cause.index);
             [Some(problem.since.index), problem.until.map(|until| until.index), cause]
         };
         return entries(stored) == entries(found);
     }
-    serde_json::to_string(&stored.as_stored()).ok() == serde_json::to_string(&found.as_stored()).ok()
+    serde_json::to_string(&stored).ok() == serde_json::to_string(&found).ok()
 }
 
-/// Gives a problem what it keeps from its `earlier` row. It keeps its ID when its start moves. It also keeps its advice,
-/// unless this run has tried the remedy.
-fn keep_from(earlier: &Problem, problem: &mut Problem, fault: &FaultRow) {
+/// Gives a problem what it keeps from its `earlier` row. It keeps its ID when its start moves. It also keeps its
+/// advice, unless this run has tried the remedy.
+fn keep_from(earlier: &ProblemRecord, problem: &mut ProblemRecord, fault: &FaultRow) {
     let id = earlier.clone().identified().id;
     if !earlier.id.is_empty() || id != problem.own_id() {
         problem.id = id;
@@ -77,7 +78,7 @@ fn keep_from(earlier: &Problem, problem: &mut Problem, fault: &FaultRow) {
     }
     if problem.open && earlier.open && !fault.is_current {
         problem.repair.clone_from(&earlier.repair);
-        problem.hints.clone_from(&earlier.hints);
+        problem.links.hints.clone_from(&earlier.links.hints);
     }
 }
 
@@ -95,7 +96,7 @@ fn problem(
     findings: &[FindingRow],
     first: Index,
     version: Version,
-) -> Sqlite<Problem> {
+) -> Sqlite<ProblemRecord> {
     let begun = findings.partition_point(|finding| finding.start() < row.start());
     let of_fault = findings.iter().skip(begun).take_while(|finding| row.contains(finding.start()));
     let mut findings = first_findings(conn, row, first)?;

@@ -234,7 +234,7 @@ fn with_hints<'p>(repair: &ProblemRepair, mut problems: impl Iterator<Item = &'p
 }
 
 fn hints(problem: &Problem) -> Vec<ReportFact> {
-    problem.hint_values().iter().map(ReportFact::of_hint).collect()
+    problem.record.links.hints.iter().map(ReportFact::of_hint).collect()
 }
 
 /// Renders a row whose details are in another section.
@@ -248,7 +248,7 @@ fn when(period: &str) -> Markup {
 
 /// The whole text of the `problem` is the tooltip of the headline.
 fn headline(headline: &ViewHeadline, problem: Option<&Problem>) -> Markup {
-    html! { strong title=[problem.map(|problem| visible(&problem.local_text()))] { (visible(&headline.to_string())) } }
+    html! { strong title=[problem.map(|problem| visible(&problem.record.local_text()))] { (visible(&headline.to_string())) } }
 }
 
 fn not_listed(count: usize, noun: &str) -> Markup {

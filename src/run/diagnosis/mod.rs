@@ -40,8 +40,10 @@ pub struct DiagnosisQuestion<'q> {
     pub filter: &'q Filter,
     /// The path of the log or ledger, for suggested commands.
     pub path: &'q Path,
+    /// True if the one job or node that the filter names is to get a status summary.
     pub wants_summary: bool,
     pub wants_metrics: bool,
+    /// True if the report is to list the times in which jobs were stopped.
     pub wants_stops: bool,
     /// Says whether secret values are shown. They stay hidden if metrics are wanted, and a ledger has none.
     pub secret_values: SecretValues,
@@ -96,7 +98,7 @@ fn diagnose_log(
     request: &AuditRequest<'_>,
     companion: Option<&mut dyn Subscriber>,
     question: &DiagnosisQuestion<'_>,
-    notes: impl Notes,
+    mut notes: impl Notes,
 ) -> Result<ClusterDiagnosis, Error> {
     let evidence = replay.evidence.clone();
     let bodies = LogBodies::of(&evidence);
@@ -117,7 +119,10 @@ fn diagnose_log(
         companions.push(companion);
     }
     // The doctor gets the whole audit, because a filter that matches no count leaves the evidence complete.
-    let whole_audit = auditor::audit_all_jobs(replay, request, &mut companions, notes)?;
+    let whole_audit = auditor::audit_all_jobs(replay, request, &mut companions, &mut notes)?;
+    for note in doctor.notes_on_files() {
+        notes.note(note);
+    }
     let asked = DoctorQuestion { scope: question.filter.scope(), subject: subject.as_ref() };
     let mut report = doctor.report(replay, &whole_audit.draft, asked, question.path);
     let mut audit = whole_audit.into_answer(request, replay)?;
@@ -149,7 +154,8 @@ fn diagnose_ledger(
     }
     // The caller warns of these entries, as it does of the gaps.
     doubts.extend(span.unreadable.reasons());
-    let mut report = DoctorReport::new(ledger.problems(last)?, &[], ledger.mark(last)?, complete, question.path);
+    let mut report =
+        DoctorReport::of_records(ledger.problem_records(last)?, ledger.mark(last)?, complete, question.path);
     for job in report.jobs_with_repeats() {
         if ledger.status(&Subject::Job(job.clone()), last)?.is_some_and(|status| status.is_taken_down()) {
             report.taken_down.insert(job);
@@ -182,7 +188,7 @@ pub fn open_and_ended(open: usize, ended: usize) -> Option<String> {
     }
 }
 
-/// The jobs and nodes in the state of a replay.
+/// Returns the jobs and nodes in the state of a replay.
 fn jobs_and_nodes(replay: &Replay, bodies: &LogBodies<'_>) -> Result<Vec<Subject>, Error> {
     let mut objects: Vec<_> = replay.state().jobs().map(|job| Subject::Job(job.key.clone())).collect();
     for (id, row) in rows::all(TableName::Nodes, replay.state()) {
@@ -207,12 +213,13 @@ impl<'q> DiagnosisQuestion<'q> {
         }
     }
 
-    /// A report also says when jobs were stopped, if it is about them or their stop caused a problem.
+    /// Asks for the problems and the stops. A report says when jobs were stopped, if it is about them or their stop
+    /// caused a problem.
     pub fn for_report(filter: &'q Filter, path: &'q Path) -> Self {
         DiagnosisQuestion { wants_stops: true, ..Self::about_problems(filter, path) }
     }
 
-    /// The object that the name or the filter asks about, if it is to get a status summary.
+    /// Returns the object that the name or the filter asks about, if it is to get a status summary.
     fn subject(&self, find_job: impl FnOnce(&str, Option<&str>) -> Result<JobKey, Error>) -> Option<Subject> {
         if !self.wants_summary {
             return None;
@@ -223,7 +230,8 @@ impl<'q> DiagnosisQuestion<'q> {
         find_job(self.filter.one_job()?, self.filter.one_namespace()).ok().map(Subject::Job)
     }
 
-    /// The job or node after which the page with the question's ID is named.
+    /// Returns the job or node that the question's ID stands for, if that is the ID of a page. A page is an alert,
+    /// which is named after an object.
     fn paged_object(&self, objects: impl FnOnce() -> Result<Vec<Subject>, Error>) -> Result<Option<Subject>, Error> {
         let Some(prefix) = self.id else { return Ok(None) };
         let with_page = |object: Subject| match &object {

@@ -13,11 +13,14 @@ const BULK_STOPS: &str = "incidents/bulk-stops/raft.tar.zst";
 const CLAIM: &str = "incidents/night-2/claim/server.tar.gz";
 const CLONED: &str = "reports/cloned-node/raft.tar.gz";
 const DUPLICATE: &str = "incidents/night-2/duplicate-name/server.tar.gz";
+const FAILING_SNAPSHOTS: &str = "reports/snapshots-keep-failing/raft.tar.xz";
 const FLAPPING: &str = "reports/leader-flapping/raft.tar.gz";
 const KILLED: &str = "reports/batch-killed-by-drain/raft.tar.gz";
+const LOST_KEY: &str = "reports/key-not-in-keystore/raft.tar.xz";
 const RECONNECT: &str = "reports/reconnect-kills-1.10/raft.tar.gz";
 const STUCK_CLAIM: &str = "reports/csi-stuck-claim/raft.tar.gz";
 const UNREGISTERED: &str = "reports/service-not-registered/raft.tar.xz";
+const UNUSED_PEERS: &str = "reports/peers-json-not-used/raft.tar.xz";
 const VOLUMES: &str = "reports/host-volume-kept/raft.tar.gz";
 const STALLED: &str = "incidents/night-2/stalled/server.tar.gz";
 
@@ -26,9 +29,12 @@ struct At(&'static str, u64);
 
 /// Whether the check finds its symptom, in a problem of its own or in a stage of an outage.
 fn is_open(check: &str, log: &str, At(object, entry): At) -> bool {
-    // Wrong counts come from the audit, which a shared replay does not run.
-    let found =
-        if check == "wrong_count" { problems(log, &["--until", &entry.to_string()]) } else { problems_at(log, entry) };
+    // A shared replay neither runs the audit, which finds wrong counts, nor sees the files beside the log.
+    let found = if check == "wrong_count" || object == "server" {
+        problems(log, &["--until", &entry.to_string()])
+    } else {
+        problems_at(log, entry)
+    };
     still_open(all_of(object, found)).iter().any(|problem| {
         let mut stages = problem["stages"].as_array().into_iter().flatten();
         problem["check"] == check || stages.any(|stage| stage["check"] == check && stage["until"].is_null())
@@ -184,6 +190,9 @@ checks! {
     interrupted in ORDINARY_DAY: "bi-server" at 3000 until 3700, not "encoder" at 3000,
     #[ignore = "runs in CI"]
     deployment_stalled in LONG_NIGHT: "checkout" at 3810, not "reviews" at 3810,
+    peers_json_unusable in UNUSED_PEERS: "server" at 13 shown by "--all", not "server" at 12,
+    snapshots_failing in FAILING_SNAPSHOTS: "server" at 132 shown by "--all", not "server" at 131,
+    key_not_in_keystore in LOST_KEY: "server" at 31 shown by "--all", not "server" at 30,
 }
 
 #[test]

@@ -141,7 +141,7 @@ fn the_stages_of_the_doctor_import_one_way() {
     for SourceFile { path: file, lines, .. } in files() {
         let Ok(inside) = file.strip_prefix("src/doctor") else { continue };
         let folder = inside.iter().next().unwrap().to_str().unwrap();
-        if ["mod.rs", "continuation.rs", "limits.rs", "watch.rs", "watch"].contains(&folder) {
+        if ["mod.rs", "continuation.rs", "limits.rs", "server_files.rs", "watch.rs", "watch"].contains(&folder) {
             continue;
         }
         let own = place(folder).unwrap_or_else(|| panic!("{folder} is not a stage"));
@@ -250,6 +250,19 @@ fn no_status_is_compared_with_text() {
 fn the_model_reads_neither_files_nor_the_state() {
     let wrong = lines_matching(&["cluster::model"], r"std::(fs|io|net|env)|::now\(|replay::|fsm::state|Bodies", &[]);
     assert!(wrong.is_empty(), "pass the value to the model instead:\n{}", wrong.join("\n"));
+}
+
+#[test]
+fn only_the_store_of_the_ledger_has_sql() {
+    let words = ["SELECT ", " INTO ", " FROM ", " WHERE ", "PRAGMA ", "execute_batch(", ".pragma_", "CachedQueries"];
+    // `older/` has the SQL for earlier schemas, and one refusal tells the user which statement to run.
+    let may_have_sql =
+        |file: &&SourceFile| ["ledger::store", "ledger::older"].iter().any(|module| is_in(&file.module, module));
+    let has_sql = |line: &&String| words.iter().any(|word| line.contains(word)) && !line.contains("`sqlite3 FILE");
+    assert!(files().iter().filter(may_have_sql).any(|file| file.lines.iter().any(|line| has_sql(&line))));
+    for file in files().iter().filter(|file| !may_have_sql(file)) {
+        assert_eq!(file.lines.iter().find(has_sql), None, "{}: SQL belongs in src/ledger/store/", file.path.display());
+    }
 }
 
 #[test]

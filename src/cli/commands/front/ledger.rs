@@ -4,7 +4,7 @@ use std::path::Path;
 
 use raftscope::audit::report::AuditVerdict;
 use raftscope::cluster::words::times::TimeStyle;
-use raftscope::doctor::{DoctorReport, Problem};
+use raftscope::doctor::DoctorReport;
 use raftscope::ledger::LedgerFile;
 use raftscope::render::Format;
 use raftscope::render::card::Card;
@@ -50,7 +50,7 @@ impl FrontPage {
 
 /// As for a log, only a wrong count that does harm makes the exit code 1.
 fn verdict(report: &DoctorReport) -> AuditVerdict {
-    if report.problems.iter().any(|problem| problem.check == Problem::WRONG_COUNT && problem.is_open_error()) {
+    if report.problems.iter().any(|problem| problem.is_wrong_count() && problem.is_open_error()) {
         AuditVerdict::Findings
     } else if report.complete {
         AuditVerdict::Clean

@@ -1,7 +1,10 @@
 //! Proposes the acts that bear on a symptom, each with the evidence for and against it. No finder chooses a cause.
 //!
-//! - `tasks.rs` answers for a task that fails or waits, with `updates.rs`, `hosts.rs`, `variables.rs` and `services.rs`.
-//! - `placement.rs` answers for a group that does not fit, with `requirements.rs`, `capacity/`, `ports.rs` and `storage.rs`.
+//! - `tasks.rs` answers for a task that fails or waits, with `updates.rs`, `hosts.rs`, `variables.rs` and
+//!   `services.rs`.
+//! - `placement.rs` answers for a group that does not fit, with `requirements.rs`, `capacity/`, `ports.rs` and
+//!   `storage.rs`.
+//! - `deployments.rs` answers for a deployment that fails or waits, and for the allocations that an update replaced.
 //! - `providers.rs` goes on to the job that provides a service or a plugin.
 
 mod capacity;
@@ -26,6 +29,7 @@ use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::types::cause_query::{CauseQuery, JobCauseQuery};
 use providers::RootSearch;
 
+/// Returns the candidates for a symptom that began at `since`. The query is the question that its check has asked.
 pub fn candidates<'e>(cause_query: CauseQuery<'e>, since: Mark, cluster: &'e ClusterView<'e>) -> Vec<Candidate> {
     match cause_query {
         CauseQuery::Nothing => Vec::new(),
@@ -54,7 +58,7 @@ fn of_job<'e>(job: &'e CheckedJob<'e>, cause_query: JobCauseQuery<'e>, since: Ma
         JobCauseQuery::NoNode { group } => placement::of_absence(job, group, since),
         JobCauseQuery::MissingAlloc { group, node: None } => placement::of_loss(job, group),
         JobCauseQuery::MissingAlloc { group, node: Some(node) } => placement::of_removal(job, group, node),
-        JobCauseQuery::Displacement(allocs, by) => placement::displacements(job.cluster, &allocs, by),
+        JobCauseQuery::Displacement(allocs, by) => placement::interruptions(job.cluster, &allocs, by),
         JobCauseQuery::Replacement { version, entry } => deployments::of_replacement(job, version, entry),
         JobCauseQuery::Misplacement(alloc) => requirements::of_misplacement(job, alloc, since),
         JobCauseQuery::FailedDeployment(deployment) => deployments::of_failure(job, deployment, since),

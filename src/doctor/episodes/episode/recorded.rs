@@ -15,7 +15,7 @@ use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::episodes::description::Description;
 use crate::doctor::problems::facts::{ProblemFacts, StageFacts};
-use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::record::ProblemRecord;
 use crate::doctor::types::terms::ProblemSeverity;
 use crate::types::Index;
 
@@ -29,18 +29,18 @@ pub(super) struct ProblemAlias {
 
 impl ProblemAlias {
     /// Narrows the problem of the whole outage to the alias's own symptom, for as long as that is true.
-    fn describe(&self, mut problem: Problem) -> Problem {
+    fn describe(&self, mut problem: ProblemRecord) -> ProblemRecord {
         problem.id = self.id.clone();
         problem.since = self.since;
         let Some(facts) = problem.links.facts.as_mut().map(Arc::make_mut) else { return problem };
-        let own = facts.stages.iter().find(|stage| Some(stage.symptom.check()) == self.check).cloned();
+        let stage_of_alias = facts.stages.iter().find(|stage| Some(stage.symptom.check()) == self.check).cloned();
         facts.older_check = self.check;
         // A deployment has failed for good, even if garbage collection has removed it.
         let is_true = |stage: &StageFacts| {
             !problem.open || stage.until.is_none() || stage.symptom.check().info().role == CheckRole::Deployment
         };
-        if let Some(stage) = own.filter(is_true) {
-            problem.check = stage.symptom.check().name().to_owned();
+        if let Some(stage) = stage_of_alias.filter(is_true) {
+            problem.check = stage.symptom.check().into();
             problem.cause = stage.cause().cloned();
             facts.stages = vec![StageFacts { until: problem.until, ..stage }];
             facts.described = vec![0];
@@ -50,10 +50,10 @@ impl ProblemAlias {
 }
 
 impl Stage {
-    /// The stage as it was at the entry `at`. The record can also show what happened later.
-    fn of_recorded(stage: &StageFacts, recorded: &Problem, subject: &str, at: Index) -> Self {
+    /// Returns the stage as it was at the entry `at`. The record can also show what happened later.
+    fn of_recorded(stage: &StageFacts, recorded: &ProblemRecord, subject: &str, at: Index) -> Self {
         // The record has the error and the place of its leading symptom only.
-        let is_leading = stage.symptom.check().name() == recorded.check;
+        let is_leading = recorded.check == stage.symptom.check();
         let clues = if is_leading { recorded.links.clues.clone() } else { FindingClues::default() };
         let finding = CheckFinding {
             reason: clues.error.as_ref().map(|error| error.pattern.clone()),
@@ -102,8 +102,9 @@ impl Episode {
         self.id == id || self.aliases.iter().any(|alias| alias.id == id)
     }
 
-    /// Gives the episode the ID and the start of a recorded problem. `is_first` is false if it has those of another.
-    pub fn identify_as(&mut self, recorded: &Problem, older_check: Option<CheckId>, is_first: bool) {
+    /// Gives the episode the ID and the start of a recorded problem. If it already has those of another, `is_first` is
+    /// false, and the problem becomes an alias.
+    pub fn identify_as(&mut self, recorded: &ProblemRecord, older_check: Option<CheckId>, is_first: bool) {
         let id = recorded.id.clone();
         let since = recorded.since;
         if is_first {
@@ -116,14 +117,20 @@ impl Episode {
     }
 
     /// Returns a problem of this episode, and a copy of it for each alias.
-    pub fn with_aliases(&self, problem: Problem) -> Vec<Problem> {
+    pub fn with_aliases(&self, problem: ProblemRecord) -> Vec<ProblemRecord> {
         let copies: Vec<_> = self.aliases.iter().map(|alias| alias.describe(problem.clone())).collect();
         std::iter::once(problem).chain(copies).collect()
     }
 
     /// Adds the stages that a recorded problem had at the entry `at`. This replay's first state is at `replayed_from`.
     /// The caller must then examine the target, which ends the stages whose symptoms are gone.
-    pub fn add_recorded_stages(&mut self, recorded: &Problem, facts: &ProblemFacts, at: Index, replayed_from: Index) {
+    pub fn add_recorded_stages(
+        &mut self,
+        recorded: &ProblemRecord,
+        facts: &ProblemFacts,
+        at: Index,
+        replayed_from: Index,
+    ) {
         // Without the record, this replay could only say that the job is short.
         self.stages.retain(|stage| stage.check().info().role != CheckRole::LastResort);
         let later_errors = std::mem::take(&mut self.errors);
@@ -132,43 +139,34 @@ impl Episode {
             let known = Stage::of_recorded(stage, recorded, &facts.subject, at);
             self.note_error(&known.latest, known.since);
             // A task that fails once more has the same cause, although a replay that began late sees no loop.
-            let is_same_failure = |own: &Stage| {
-                own.latest.finding.symptom.scope().is_some()
-                    && own.latest.finding.reason.is_some()
-                    && own.latest.finding.reason == known.latest.finding.reason
+            let is_same_failure = |current: &Stage| {
+                current.latest.finding.symptom.scope().is_some()
+                    && current.latest.finding.reason.is_some()
+                    && current.latest.finding.reason == known.latest.finding.reason
             };
-            for own in self.stages.iter_mut().filter(|own| own.check() == known.check() || is_same_failure(own)) {
+            for current in
+                self.stages.iter_mut().filter(|current| current.check() == known.check() || is_same_failure(current))
+            {
                 let handover = CauseHandover {
                     stored: &known.latest.explanation,
-                    found: &own.latest.explanation,
+                    found: &current.latest.explanation,
                     since: known.latest.finding.since,
                     is_same_symptom: true,
-                    names_outside_system: own.latest.finding.clues.external.is_some(),
+                    names_outside_system: current.latest.finding.clues.external.is_some(),
                     replayed_from: Some(replayed_from),
                 };
-                own.latest.explanation = Arc::new(handover.choose());
-                own.worst.explanation = own.latest.explanation.clone();
+                current.latest.explanation = Arc::new(handover.choose());
+                current.worst.explanation = current.latest.explanation.clone();
             }
-            match self.stages.iter_mut().find(|own| own.check() == known.check()) {
-                Some(own) => own.since = known.since,
+            match self.stages.iter_mut().find(|current| current.check() == known.check()) {
+                Some(current) => current.since = known.since,
                 None => self.stages.push(known),
             }
         }
         for error in later_errors {
             self.add_error(error);
         }
-        // Another stage may have judged the act that an earlier release stored for this one.
-        let judged: Vec<_> = self
-            .stages
-            .iter()
-            .map(|stage| stage.latest.explanation.clone())
-            .filter(|one| !one.is_from_earlier_release())
-            .collect();
-        for description in self.stages.iter_mut().flat_map(|stage| [&mut stage.latest, &mut stage.worst]) {
-            if let Some(better) = judged.iter().find(|other| other.supersedes(&description.explanation)) {
-                description.explanation = better.clone();
-            }
-        }
+        self.replace_older_explanations();
         self.stages.sort_by_key(|stage| stage.since.index);
         self.was_down |= recorded.outage;
         self.has_paged |= recorded.severity == ProblemSeverity::Error;
@@ -177,6 +175,17 @@ impl Episode {
             outage.recorded.measure = outage.recorded.measure.take().or_else(|| recorded.links.lowest.clone());
             outage.recorded.fewest = WorkingCount::worse(facts.working_count.clone(), outage.recorded.fewest.take());
             outage.seen = None;
+        }
+    }
+
+    /// Replaces the cause that an earlier release stored for a stage, if another stage has judged the same act.
+    fn replace_older_explanations(&mut self) {
+        let explanations = self.stages.iter().map(|stage| stage.latest.explanation.clone());
+        let judged: Vec<_> = explanations.filter(|explanation| !explanation.is_from_earlier_release()).collect();
+        for description in self.stages.iter_mut().flat_map(|stage| [&mut stage.latest, &mut stage.worst]) {
+            if let Some(better) = judged.iter().find(|other| other.supersedes(&description.explanation)) {
+                description.explanation = better.clone();
+            }
         }
     }
 }

@@ -10,20 +10,20 @@ use rusqlite::Result as Sqlite;
 
 use super::chain::{MergeBoundary, ProblemChain};
 use crate::cluster::health::thresholds::COLLECTED_JOB_MEMORY;
-use crate::doctor::{EndingSign, Mark, Problem};
+use crate::doctor::{EndingSign, Mark, ProblemRecord};
 use crate::ledger::store::problem::ProblemRow;
 use crate::ledger::store::{self, NEVER, ending_signs};
 use crate::ledger::writer::run::Run;
 use crate::types::Index;
 
 /// Returns the run's problems as they would be if this much time passed without an entry.
-pub(crate) type ProblemForecast<'f> = &'f dyn Fn(Duration) -> Vec<Problem>;
+pub(crate) type ProblemForecast<'f> = &'f dyn Fn(Duration) -> Vec<ProblemRecord>;
 
 pub(super) struct UnseenProblems<'r> {
     run: &'r Run<'r>,
     forecast: ProblemForecast<'r>,
     /// The forecast for the time of each entry that was asked about.
-    forecasts: HashMap<Index, Vec<Problem>>,
+    forecasts: HashMap<Index, Vec<ProblemRecord>>,
 }
 
 impl<'r> UnseenProblems<'r> {
@@ -51,14 +51,14 @@ impl<'r> UnseenProblems<'r> {
     }
 
     /// Returns the first stored problem with the same key that was found after `after`, and began before `ended`.
-    fn noticed_later(&self, problem: &Problem, after: Index, ended: Index) -> Sqlite<Option<ProblemRow>> {
+    fn noticed_later(&self, problem: &ProblemRecord, after: Index, ended: Index) -> Sqlite<Option<ProblemRow>> {
         let rows = store::problem::found_after(self.run.conn(), &problem.object, after, ended)?;
         Ok(rows.into_iter().find(|row| row.problem.key() == problem.key()))
     }
 
     /// Returns the entry by which the problem had ended, or `None` if it is open at the ledger's end. If it is open
     /// although its job was collected, this records the collection in `problem`.
-    fn follow_to_end(&mut self, problem: &mut Problem) -> Sqlite<Option<Index>> {
+    fn follow_to_end(&mut self, problem: &mut ProblemRecord) -> Sqlite<Option<Index>> {
         let conn = self.run.conn();
         let run_end = self.run.ranges.end;
         let ended = self.end_after(problem, run_end)?;
@@ -83,7 +83,7 @@ impl<'r> UnseenProblems<'r> {
     }
 
     /// Returns the first entry after `after` at which some evidence, or time alone, has ended the problem.
-    fn end_after(&mut self, problem: &Problem, after: Index) -> Sqlite<Option<Index>> {
+    fn end_after(&mut self, problem: &ProblemRecord, after: Index) -> Sqlite<Option<Index>> {
         let mut entries = Vec::new();
         for sign in problem.ending_signs() {
             if sign == EndingSign::AnyState {
@@ -99,7 +99,7 @@ impl<'r> UnseenProblems<'r> {
     }
 
     /// Bisects the entries up to `last` for the first one whose time alone ends the problem.
-    fn expired_by(&mut self, problem: &Problem, last: Index) -> Sqlite<Option<Index>> {
+    fn expired_by(&mut self, problem: &ProblemRecord, last: Index) -> Sqlite<Option<Index>> {
         let run_end = store::times::mark(self.run.conn(), self.run.ranges.end)?;
         if self.is_open_at(problem, last, run_end)? {
             return Ok(None);
@@ -113,8 +113,9 @@ impl<'r> UnseenProblems<'r> {
         Ok(Some(ended))
     }
 
-    /// Returns true if the problem would still be open at the time of `entry`, had nothing happened since the run's end.
-    fn is_open_at(&mut self, problem: &Problem, entry: Index, run_end: Mark) -> Sqlite<bool> {
+    /// Returns true if the problem would still be open at the time of `entry`, had nothing happened since the run's
+    /// end.
+    fn is_open_at(&mut self, problem: &ProblemRecord, entry: Index, run_end: Mark) -> Sqlite<bool> {
         // The bisection needs a time that never goes back, even in a gap.
         let then = store::times::last_mark_up_to(self.run.conn(), entry)?;
         // The forecast knows only of a collection that this run has seen.

@@ -1,9 +1,9 @@
-//! Looks at a run's problems together with the ledger's ended ones, as a report would. One problem can turn out to be the
-//! cause of another, so that can change the causes on both sides.
+//! Looks at a run's problems together with the ledger's ended ones, as a report would. One problem can turn out to be
+//! the cause of another, so that can change the causes on both sides.
 
 use rusqlite::{Connection, Result as Sqlite};
 
-use crate::doctor::{Problem, final_pass};
+use crate::doctor::{ProblemRecord, final_pass};
 use crate::ledger::store;
 use crate::ledger::store::problem::{ClosedProblemCache, ProblemRow};
 use crate::types::Index;
@@ -16,9 +16,9 @@ pub(super) struct EndedProblems(ClosedProblemCache);
 
 impl EndedProblems {
     /// Weighs the problems with those that the ledger has closed by the entry `from`, and saves the changed causes.
-    pub fn weigh_with(&mut self, conn: &Connection, problems: &mut Vec<Problem>, from: Index) -> Sqlite<()> {
+    pub fn weigh_with(&mut self, conn: &Connection, problems: &mut Vec<ProblemRecord>, from: Index) -> Sqlite<()> {
         let mut ended = Vec::new();
-        if problems.iter().any(Problem::bears_on_others) {
+        if problems.iter().any(ProblemRecord::bears_on_others) {
             ended = self.0.read_latest(conn, from, WEIGHED_ROWS)?;
             ended.retain(|row| problems.iter().all(|problem| problem.id != row.problem.id));
         }
