@@ -76,7 +76,8 @@ impl ClusterView<'_> {
     fn request_about(&self, alloc: CheckedAlloc<'_>, at: Mark, change: ActChange) -> KnownAct {
         let job = &alloc.row.job_key;
         let logged = self.health.acts.at(&ActTarget::Interventions(job.clone()), at.index);
-        let by = logged.and_then(|act| act.by.as_ref()).or_else(|| self.tracker.restart_drivers.sender_of(job, at));
+        let driver = self.tracker.restart_drivers.sender_of(job, &alloc.row.id, at);
+        let by = logged.and_then(|act| act.by.as_ref()).or(driver);
         self.act(at, by, ChangedObject::Job(job.clone()), change)
     }
 }

@@ -134,6 +134,7 @@ impl Tracker {
             }
             self.operations.note(&act);
             self.note_stop(&act);
+            self.restart_drivers.note_request(&act.action, now.index);
             self.health.note_job_act(&act);
             let accessor = act.sender.accessor().to_owned();
             let target = self.health.acts.note(act, now);
