@@ -4,6 +4,7 @@
 //! stops an allocation fixes its reason. A *mark* is a request to migrate the allocation, and counts only if it came
 //! before that plan. A snapshot has neither the plan nor the mark, so their order has to be inferred from the rows.
 
+use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
 use super::allocs::TrackedAlloc;
@@ -16,6 +17,10 @@ use crate::entry::body::task_events::AllocTasks;
 use crate::fsm::id::Id;
 use crate::fsm::row::Alloc;
 use crate::fsm::state::State;
+use crate::types::Index;
+
+/// A drain marks its last allocations as it ends, so their tasks can be killed this much later.
+const KILL_AFTER_DRAIN: SignedDuration = SignedDuration::from_secs(10);
 
 /// The first request to migrate an allocation that had not been told to stop.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -70,7 +75,8 @@ impl HealthRecord {
     pub(super) fn load_stop(&mut self, row: &Alloc, value: &StoredValue, state: &State) {
         let mut stopped = self.alloc(&row.id).stopped;
         let mut source = None;
-        if row.transition.migrate == Some(true) {
+        let is_marked = row.transition.migrate == Some(true);
+        if is_marked {
             let mut drain = self.last_drain_since_placement(row);
             if let (Some(start), Some(stop)) = (drain, stopped)
                 && let Some(earlier) = stop_before(start, stop, row, value, state)
@@ -78,7 +84,14 @@ impl HealthRecord {
                 stopped = Some(earlier);
                 drain = None;
             }
-            source = match (drain.is_some(), is_replaced_on_request(row, state)) {
+            let replaced_for = source_of_replacement(row, state);
+            if stopped.is_some()
+                && replaced_for != Some(MigrationSource::Drain)
+                && has_outlived_drain(self.end_of_last_drain(row, state), last_kill(value))
+            {
+                drain = None;
+            }
+            source = match (drain.is_some(), replaced_for == Some(MigrationSource::Request)) {
                 (true, false) => Some(MigrationSource::Drain),
                 (false, true) => Some(MigrationSource::Request),
                 // With both, either can have come first.
@@ -95,7 +108,15 @@ impl HealthRecord {
             recorded.time = stopped.time;
         }
         let stated = tracked.stop_reason.unwrap_or_else(|| StopReason::stated_in(row));
-        let change = StopReason::of_job_change(row, tracked.number(), stopped.index, state);
+        let number = tracked.number();
+        let change_by = |entry: Index| StopReason::of_job_change(row, number, entry, state);
+        let change = if is_marked && stopped.or_earlier {
+            // A mark moves the index of the stop, so later versions can lie before it. A canary replaces nothing yet.
+            let next = state.alloc(&row.next).filter(|next| !next.health.is_some_and(|health| health.canary));
+            certain_change(stopped.index, next.map(|next| next.indexes.create), change_by)
+        } else {
+            change_by(stopped.index)
+        };
         tracked.stop_reason = Some(stated.narrowed(change, tracked.migration_source()));
     }
 
@@ -104,12 +125,41 @@ impl HealthRecord {
         let drain = self.nodes.get(&row.node_id)?.last(&[NodeTransitionKind::DrainStarted])?.at;
         (row.indexes.create..=row.indexes.modify).contains(&drain.index).then_some(drain)
     }
+
+    /// Returns when the last drain of the allocation's node was completed or disabled, or `None` if it goes on.
+    fn end_of_last_drain(&self, row: &Alloc, state: &State) -> Option<Mark> {
+        use NodeTransitionKind::{DrainChanged, DrainFinished};
+        if state.node(&row.node_id)?.drain.is_some() {
+            return None;
+        }
+        Some(self.nodes.get(&row.node_id)?.last(&[DrainFinished, DrainChanged])?.at)
+    }
 }
 
-/// Returns true if the evaluation of an `alloc stop` has placed the allocation's replacement.
-fn is_replaced_on_request(row: &Alloc, state: &State) -> bool {
-    let eval = state.alloc(&row.next).and_then(|next| state.eval(&next.eval_id));
-    eval.is_some_and(|eval| MigrationSource::of_trigger(eval.triggered_by.as_str()) == Some(MigrationSource::Request))
+/// Returns what made the evaluation that has placed the allocation's replacement.
+fn source_of_replacement(row: &Alloc, state: &State) -> Option<MigrationSource> {
+    let eval = state.eval(&state.alloc(&row.next)?.eval_id)?;
+    MigrationSource::of_trigger(eval.triggered_by.as_str())
+}
+
+/// Returns true if the tasks were killed too long after the end of a drain. `killed` is in nanoseconds.
+fn has_outlived_drain(end: Option<Mark>, killed: Option<i64>) -> bool {
+    let (Some(end), Some(killed)) = (end, killed) else { return false };
+    Mark::at(end.index, killed).elapsed(end).is_some_and(|lag| lag > KILL_AFTER_DRAIN)
+}
+
+/// Returns the change of the job behind a stop that came at the entry `bound` or earlier, or `None` if two versions can
+/// have caused it. `replaced` is the entry that placed the replacement, and `change_by` finds the change by an entry.
+fn certain_change(
+    bound: Index,
+    replaced: Option<Index>,
+    change_by: impl Fn(Index) -> Option<StopReason>,
+) -> Option<StopReason> {
+    let change = change_by(replaced.unwrap_or(bound).min(bound))?;
+    match change {
+        StopReason::JobStop(Some(entry)) | StopReason::ScaleDown(entry) if change_by(entry.prev()).is_some() => None,
+        _ => Some(change),
+    }
 }
 
 /// Returns the moment of a stop if it came before the drain began, and otherwise `None`.
@@ -136,4 +186,29 @@ fn last_kill(value: &StoredValue) -> Option<i64> {
     let tasks = value.read::<AllocTasks<'_>>().tasks.0;
     let events = tasks.iter().flat_map(|(_, task)| &task.events);
     events.filter(|event| event.kind == "Killing").map(|event| event.time).max()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_later_version_is_not_blamed_for_a_stop_whose_entry_is_only_a_bound() {
+        for later in [StopReason::JobStop(Some(Index(20))), StopReason::ScaleDown(Index(20))] {
+            let only_later = |entry: Index| (entry >= Index(20)).then_some(later);
+            let after_update = |entry: Index| only_later(entry).or((entry >= Index(10)).then_some(StopReason::Update));
+            assert_eq!(certain_change(Index(30), Some(Index(12)), after_update), Some(StopReason::Update));
+            assert_eq!(certain_change(Index(30), None, after_update), None);
+            assert_eq!(certain_change(Index(30), None, only_later), Some(later));
+        }
+    }
+
+    #[test]
+    fn a_drain_is_not_blamed_for_a_kill_long_after_its_end() {
+        const SECOND: i64 = 1_000_000_000;
+        let end = Some(Mark::at(Index(10), 100 * SECOND));
+        assert_eq!([90, 102, 120].map(|killed| has_outlived_drain(end, Some(killed * SECOND))), [false, false, true]);
+        assert!(!has_outlived_drain(None, Some(120 * SECOND)));
+        assert!(!has_outlived_drain(end, None));
+    }
 }
