@@ -3,6 +3,9 @@
 
 use std::cell::OnceCell;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::LazyLock;
+
+use regex_lite::{Captures, Regex};
 
 use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::{
@@ -152,28 +155,25 @@ fn blank_issue(issue: &mut TaskIssue) {
     }
 }
 
-/// Returns an error without what differs between its repeats: IDs, times, addresses and other numbers. A number of up
-/// to three digits that stands alone stays, because it is usually a status code. So does an image, which is in
-/// backticks.
+/// Matches the details that each repeat of an error has anew. It also matches an image, which is in backticks, so that
+/// the tag of an image is not taken for an ID.
+static VARYING_DETAIL: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    const IMAGE: &str = "`[^` ]*`";
+    const UUID: &str = r"\b[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\b";
+    const HEX_ID: &str = r"\b[0-9a-f]{8,}\b";
+    const TIME: &str = r"\b(?:\d{4}[-/]\d\d[-/]\d\d[T ])?\d\d:\d\d:\d\d(?:\.\d+)?Z?\b";
+    const DURATION: &str = r"\b(?:\d+(?:\.\d+)?(?:ns|us|µs|ms|s|m|h))+\b";
+    const IPV4: &str = r"\b\d{1,3}(?:\.\d{1,3}){3}(?::\d+)?\b";
+    const IPV6: &str = r"\[[0-9a-f]*:[0-9a-f:]+\](?::\d+)?";
+    Regex::new(&[IMAGE, UUID, HEX_ID, TIME, DURATION, IPV4, IPV6].join("|")).ok()
+});
+
+/// Returns an error without its IDs, times, durations and addresses. Any other number stays, because it can be a status
+/// code or part of a name.
 fn error_pattern(message: &str) -> String {
-    let is_kept = |word: &str| {
-        let core = word.trim_matches(|letter: char| ",.:;()".contains(letter));
-        core.starts_with('`') || (core.len() <= 3 && core.bytes().all(|byte| byte.is_ascii_digit()))
-    };
-    let varies = |part: &str| {
-        part.contains(|letter: char| letter.is_ascii_digit())
-            || (part.len() >= 8 && part.bytes().all(|byte| byte.is_ascii_hexdigit()))
-    };
-    let mut parts = Vec::new();
-    for word in message.split_whitespace() {
-        if is_kept(word) {
-            parts.push(word);
-        } else {
-            let names = word.split(|letter: char| !letter.is_alphanumeric() && letter != '-');
-            parts.extend(names.filter(|name| !name.is_empty() && !varies(name)));
-        }
-    }
-    parts.join(" ")
+    let Some(detail) = &*VARYING_DETAIL else { return message.to_owned() };
+    let masked = |found: &Captures<'_>| if found[0].starts_with('`') { found[0].to_owned() } else { "…".to_owned() };
+    detail.replace_all(message, masked).into_owned()
 }
 
 fn blank_eval(action: &mut EvalAction) {
@@ -232,6 +232,11 @@ mod tests {
             ),
             ("Failed to pull `web:1`: manifest unknown", "Failed to pull `web:1`: connection refused", false),
             ("Failed to pull `web:1`: manifest unknown", "Failed to pull `web:2`: manifest unknown", false),
+            ("Failed to pull `web:deadbeef`", "Failed to pull `web:90092d9e`", false),
+            ("get release-2.txt: not found", "get release-3.txt: not found", false),
+            ("missing nomad/jobs/db1", "missing nomad/jobs/db2", false),
+            ("failed with status=403", "failed with status=503", false),
+            ("2027-01-04T16:31:35.1Z [::1]:4001 1m30s", "2027-01-05T01:02:03Z [fd00::2]:4002 250ms", true),
             ("bad response code: 503", "bad response code: 403", false),
             ("open /alloc/7bf19917/a.conf: denied", "open /alloc/7bf19917/b.conf: denied", false),
         ] {
