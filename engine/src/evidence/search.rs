@@ -25,8 +25,9 @@ pub(super) const MAX_DEPTH: usize = 8;
 pub(super) const MAX_ENTRIES: usize = 20_000;
 const MAX_LOGS: usize = 32;
 
-/// The directories of version control systems hold no evidence, but enough files to cut a search short.
-const SKIPPED_DIRS: [&str; 3] = [".git", ".hg", ".svn"];
+/// The directories of version control systems hold no evidence, but enough files to cut a search short. The files of
+/// a keystore are secret, so they must not be opened.
+const SKIPPED_DIRS: [&str; 4] = [".git", ".hg", ".svn", "keystore"];
 
 /// A limit that ends a search before it has seen the whole directory.
 #[derive(Clone, Copy)]

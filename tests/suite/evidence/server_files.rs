@@ -87,6 +87,19 @@ fn only_the_names_in_a_keystore_are_read() {
     assert_eq!(files_of(dir.path()).unwrap().keystore, Some([KEY, "a", "b"].map(String::from).into()));
 }
 
+/// If the search opened the file in the keystore, it would find a log there.
+#[test]
+fn a_search_opens_no_file_of_a_keystore() {
+    let log = fs::read(data_dir().path().join("server/raft/raft.db")).unwrap();
+    for (folder, is_found) in [("other", true), ("keystore", false)] {
+        let dir = tempdir().unwrap();
+        let folder = dir.path().join("host/data/server").join(folder);
+        fs::create_dir_all(&folder).unwrap();
+        fs::write(folder.join(format!("{KEY}.nks.json")), &log).unwrap();
+        assert_eq!(replay::open(dir.path()).is_ok(), is_found, "{}", folder.display());
+    }
+}
+
 #[test]
 fn a_copy_that_may_have_lost_files_lists_none() {
     let dir = data_dir();
