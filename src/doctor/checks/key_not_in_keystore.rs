@@ -110,8 +110,10 @@ impl Check for KeyNotInKeystore {
         found(move || {
             let restore = restore_without_keystore(keystore, cluster);
             let count = symptom.root_keys.len();
+            // A missing key does harm only if no server has it, and the other keystores are unknown.
+            let is_only_server = !symptom.has_peers;
             Diagnosis::new(restore.unwrap_or(cluster.now.as_upper_bound()), symptom)
-                .effect(SymptomEffect::Stuck)
+                .effect_if(is_only_server, SymptomEffect::Stuck)
                 .magnitude(count)
                 .set_by(move || Some(cluster.event(restore?, ChangedObject::Cluster, ActChange::Restored)))
                 .next_nomad("operator root keyring list", "", "")
@@ -146,11 +148,11 @@ impl Check for KeyNotInKeystore {
         let last = losses.pop()?;
         let losses = if losses.is_empty() { last } else { format!("{} or {last}", losses.join(", ")) };
         let files = if self.root_keys.len() == 1 { "file" } else { "files" };
-        let advice = if self.has_peers {
-            format!("; it fetches the {files} if another server has a copy")
-        } else {
-            format!("; copy the {files} from the old keystore, and restart the server")
-        };
-        Some(format!("it {} {losses}{}", tense.pick("cannot", "could not"), tense.pick(&advice, "")))
+        let effect = format!("it {} {losses}", tense.pick("cannot", "could not"));
+        if self.has_peers {
+            return Some(format!("unless another server {} the {files}, {effect}", tense.pick("has", "had")));
+        }
+        let advice = format!("; copy the {files} from the old keystore, and restart the server");
+        Some(effect + tense.pick(&advice, ""))
     }
 }

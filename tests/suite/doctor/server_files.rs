@@ -22,8 +22,8 @@ fn an_earlier_moment_ignores_the_files() {
     let mut story = story_without_its_key();
     let earlier = (story.next_index() - 1).to_string();
     story.elect_leader();
-    assert_eq!(story.answer_to(&["doctor"]).code, 1);
-    assert_eq!(story.answer_to(&["doctor", "--until", &earlier]).code, 0);
+    assert_eq!(story.answer_to(&["doctor", "--json"]).json()["problems"][0]["check"], "key_not_in_keystore");
+    assert_eq!(story.answer_to(&["doctor", "--json", "--until", &earlier]).json()["problems"], json!([]));
 }
 
 #[test]

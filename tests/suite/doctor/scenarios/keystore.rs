@@ -13,7 +13,7 @@ pub fn key_not_in_keystore(check: &mut Scenario) {
     check.spares(&story, "server", "nothing needs the first key");
 
     story.remove_file(&second);
-    check.fires(&story, "server", Error).has_no_cause();
+    check.fires(&story, "server", Warning).has_no_cause();
 
     let before = story.clone();
     check.ends_in_ledger(&before, story.put_file(&second, "").elect_leader());
