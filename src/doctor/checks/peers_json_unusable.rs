@@ -3,7 +3,6 @@
 use std::collections::HashSet;
 
 use super::*;
-use crate::doctor::types::commands::NextCommand;
 use crate::evidence::server_files::{Peer, PeersFile};
 use crate::fsm::id::Id;
 
@@ -115,6 +114,7 @@ impl Check for PeersJsonUnusable {
     const INFO: CheckInfo = CheckInfo {
         noun: Some("unusable peers.json"),
         has_answer_in_reason: true,
+        has_only_reason_in_history: true,
         ..CheckInfo::new("peers_json_unusable")
     };
     const GATE: GateRole = GateRole::NotAboutJobs;
@@ -127,11 +127,7 @@ impl Check for PeersJsonUnusable {
 
     fn server_files<'e>(files: &'e ServerFiles, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let symptom = Self::find(files)?;
-        found(move || {
-            Diagnosis::new(cluster.now.as_upper_bound(), symptom)
-                .effect(SymptomEffect::Stuck)
-                .next(NextCommand::EntryTypes)
-        })
+        found(move || Diagnosis::new(cluster.now.as_upper_bound(), symptom).effect(SymptomEffect::Stuck))
     }
 
     fn can_judge_files(files: &ServerFiles) -> bool {
