@@ -3,12 +3,12 @@
 //! The doctor examines them when the replay hands them over. At every other entry they are unknown, so a problem of
 //! these files neither begins nor ends there.
 
-use super::Doctor;
 use super::checks::CheckId;
 use super::cluster::targets::CheckTarget;
 use super::cluster::tracker::ListedFiles;
 use super::cluster::view::{ChangeSource, CheckedObject, ClusterView};
 use super::episodes::schedule::Agenda;
+use super::{Doctor, DoctorReport};
 use crate::evidence::server_files::ServerFiles;
 use crate::fsm::state::State;
 
@@ -47,5 +47,13 @@ impl Doctor<'_> {
     pub(crate) fn notes_on_files(&self) -> Vec<String> {
         let Some(listed) = &self.tracker.server_files else { return Vec::new() };
         CheckId::ALL.iter().filter_map(|check| check.note_on_files(&listed.files)).collect()
+    }
+}
+
+impl DoctorReport {
+    /// Returns true if a problem tells of the unfinished snapshots, which then need no warning.
+    #[doc(hidden)]
+    pub fn has_failing_snapshots(&self) -> bool {
+        self.problems.iter().any(|problem| problem.record.check == CheckId::SnapshotsFailing.into())
     }
 }

@@ -126,7 +126,7 @@ impl Evidence {
     /// Verifies the snapshots, and returns why each unusable one cannot be used. Several unfinished ones are left out.
     #[doc(hidden)]
     pub fn snapshot_problems(&self) -> impl Iterator<Item = &str> {
-        let has_several_unfinished = self.has_several_unfinished_snapshots();
+        let has_several_unfinished = self.failed_snapshots().is_some();
         self.snapshots.iter().filter_map(move |snapshot| match snapshot.verify() {
             snapshot::Integrity::Bad(_) if has_several_unfinished && snapshot.info().unfinished_folder().is_some() => {
                 None
@@ -136,15 +136,20 @@ impl Evidence {
         })
     }
 
-    /// Returns true if the server has left several snapshots unfinished. They are then reported together.
+    /// Returns the one warning for several unfinished snapshots, which `snapshot_problems` leaves out.
     #[doc(hidden)]
-    pub fn has_several_unfinished_snapshots(&self) -> bool {
-        self.unfinished_snapshots().nth(1).is_some()
+    pub fn failed_snapshots_warning(&self) -> Option<String> {
+        let count = self.failed_snapshots()?.count;
+        let unfinished = self.snapshots.iter().find(|snapshot| snapshot.info().unfinished_folder().is_some())?;
+        let dir = Path::new(&unfinished.info().path).parent()?;
+        Some(format!("{}: {count} snapshots were never finished, and are left out", dir.display()))
     }
 
-    #[doc(hidden)]
-    pub fn unfinished_snapshots(&self) -> impl Iterator<Item = &snapshot::SnapshotInfo> {
-        self.snapshots.iter().map(snapshot::Snapshot::info).filter(|info| info.unfinished_folder().is_some())
+    /// Returns all unfinished snapshots if there are several, even those before a finished one.
+    fn failed_snapshots(&self) -> Option<snapshot::FailedSnapshots> {
+        let folders: Vec<_> =
+            self.snapshots.iter().filter_map(|snapshot| snapshot.info().unfinished_folder()).collect();
+        snapshot::FailedSnapshots::of(&folders)
     }
 }
 

@@ -38,7 +38,7 @@ impl PeersJsonUnusable {
     fn find(files: &ServerFiles) -> Option<Self> {
         let peers = files.peers.as_ref()?;
         if !files.has_peers_info {
-            return Some(Self::NoPeersInfo);
+            return is_whole_copy(files).then_some(Self::NoPeersInfo);
         }
         match peers {
             PeersFile::Directory => Some(Self::Directory),
@@ -78,6 +78,12 @@ impl PeersJsonUnusable {
         let id = node_id(files)?;
         servers.iter().all(|server| server.id != id).then(|| Self::NotListed(id.to_owned()))
     }
+}
+
+/// Returns true if the copy has a file that Nomad itself keeps beside the log. A file that such a copy lacks is taken to
+/// be missing on the server too.
+fn is_whole_copy(files: &ServerFiles) -> bool {
+    files.has_peers_info || files.raft_protocol.is_some()
 }
 
 fn uses_ids(files: &ServerFiles) -> bool {
@@ -131,7 +137,7 @@ impl Check for PeersJsonUnusable {
     }
 
     fn can_judge_files(files: &ServerFiles) -> bool {
-        files.peers != Some(PeersFile::Unread)
+        is_whole_copy(files) && files.peers != Some(PeersFile::Unread)
     }
 
     fn note_on_files(files: &ServerFiles) -> Option<String> {
@@ -139,6 +145,11 @@ impl Check for PeersJsonUnusable {
             return None;
         }
         let (condition, servers) = match files.peers.as_ref()? {
+            _ if !is_whole_copy(files) => {
+                let note = "this copy has peers.json, but neither peers.info nor version; if the server lacks \
+                            peers.info too, its next start will delete peers.json unread";
+                return Some(note.to_owned());
+            }
             PeersFile::Servers(servers) if uses_ids(files) => ("", servers.clone()),
             PeersFile::Servers(servers) => (" if the server uses raft protocol 3", servers.clone()),
             PeersFile::Addresses(addresses) => {

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::doctor::types::commands::NextCommand;
+use crate::evidence::snapshot::FailedSnapshots;
 
 /// Two restarts can interrupt two snapshots, but more failures mean that the server cannot write any.
 const TOLERATED_FAILURES: usize = 2;
@@ -24,8 +25,7 @@ impl Check for SnapshotsFailing {
     };
 
     fn server_files<'e>(files: &'e ServerFiles, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
-        let [first, .., last] = files.failed_snapshots[..] else { return None };
-        let count = files.failed_snapshots.len();
+        let FailedSnapshots { first, last, count } = files.failed_snapshots?;
         found(move || {
             // A snapshot that the leader sends can be ahead of the log.
             let index = first.index.min(cluster.now.index);
@@ -39,6 +39,10 @@ impl Check for SnapshotsFailing {
             .magnitude(count)
             .next(NextCommand::EntryTypes)
         })
+    }
+
+    fn can_judge_files(files: &ServerFiles) -> bool {
+        files.are_snapshots_listed
     }
 
     fn words(&self, tense: Tense) -> String {

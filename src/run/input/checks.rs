@@ -1,7 +1,5 @@
 //! Checks that evidence suits a question, and warns if it may be that of another cluster or server than the user meant.
 
-use std::path::Path;
-
 use crate::error::Error;
 use crate::evidence::Evidence;
 use crate::evidence::coverage::PartialSource;
@@ -24,8 +22,8 @@ pub struct EvidenceChecks {
 pub struct IdentityChecks {
     /// The evidence passes from one cluster to another.
     pub cluster_change: bool,
-    /// The command diagnoses the server itself. It warns if the server is not among the members of its cluster, and
-    /// needs no warning of unfinished snapshots. This needs `cluster_change` as well.
+    /// The command diagnoses the server itself. It warns if the server is not among the members of its cluster, which
+    /// needs `cluster_change` as well. The diagnosis decides whether unfinished snapshots get a warning.
     pub diagnoses_server: bool,
 }
 
@@ -52,29 +50,23 @@ impl IdentityChecks {
     /// An error is ignored here, because the command reports a log that it cannot read.
     pub fn run(self, evidence: &Evidence, mut notes: impl Notes) {
         warn_of_search(evidence, &mut notes);
+        if !self.diagnoses_server
+            && let Some(warning) = evidence.failed_snapshots_warning()
+        {
+            notes.warn(warning);
+        }
         if !self.cluster_change {
             return;
         }
         for change in ClusterChange::find_all(evidence).unwrap_or_default() {
             notes.warn(change.to_string());
         }
-        if !self.diagnoses_server {
-            warn_of_unfinished_snapshots(evidence, &mut notes);
-        } else if let Ok(Some(server)) = UnlistedServer::find(evidence) {
+        if self.diagnoses_server
+            && let Ok(Some(server)) = UnlistedServer::find(evidence)
+        {
             notes.warn(server.to_string());
         }
     }
-}
-
-/// Gives one warning for several unfinished snapshots. The replay warns of a single one.
-fn warn_of_unfinished_snapshots(evidence: &Evidence, mut notes: impl Notes) {
-    if !evidence.has_several_unfinished_snapshots() {
-        return;
-    }
-    let paths = evidence.unfinished_snapshots().map(|info| Path::new(&info.path));
-    let dir = paths.filter_map(Path::parent).next().map(|dir| dir.display().to_string()).unwrap_or_default();
-    let count = evidence.unfinished_snapshots().count();
-    notes.warn(format!("{dir}: {count} snapshots were never finished, and are left out"));
 }
 
 /// Warns of what the search for the log has passed over. A quiet success would hide that the wrong log may have been

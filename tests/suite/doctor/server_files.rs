@@ -51,3 +51,27 @@ fn a_stored_problem_keeps_its_id_until_a_copy_shows_its_end() {
     assert_eq!(problems(ledger, &["--until", &(end - 1).to_string()]), open);
     assert_eq!(problems(ledger, &["--until", &(start - 1).to_string()]), json!([]));
 }
+
+#[test]
+fn a_copy_of_only_the_log_in_its_directory_ends_no_problem() {
+    let dir = tempdir().unwrap();
+    let ledger = dir.path().join("ledger.db");
+    let ledger = ledger.to_str().unwrap();
+    let files = [
+        "raft/peers.info",
+        "raft/peers.json",
+        "raft/snapshots/2-2-1767225600020.tmp/meta.json",
+        "raft/snapshots/2-3-1767225600030.tmp/meta.json",
+    ];
+    let mut whole = Story::new();
+    whole.put_file("node-id", "").wait(jiff::Span::new().minutes(1));
+    let mut partial = whole.clone();
+    for file in files {
+        whole.put_file(file, "");
+    }
+    whole.answer_to(&["audit", "--db", ledger]);
+    partial.elect_leader().answer_to(&["audit", "--db", ledger]);
+    let query = "[.problems[] | select(.open) | .check] | sort";
+    let open = run(&["doctor", "--jq", query, ledger]).json();
+    assert_eq!(open, json!(["peers_json_unusable", "snapshots_failing"]));
+}

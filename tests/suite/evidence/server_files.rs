@@ -13,7 +13,7 @@ use tempfile::{TempDir, tempdir};
 use zip::write::SimpleFileOptions;
 
 use crate::support::archives::unpack_into;
-use crate::support::commands::{fixture, run_to};
+use crate::support::commands::{fixture, run, run_to};
 
 const KEY: &str = "1d6a12ad-7df1-3c21-9bd0-0d810c2632b0";
 const FAILING: &str = "reports/snapshots-keep-failing/raft.tar.xz";
@@ -46,7 +46,8 @@ fn every_path_to_a_server_gives_the_same_files() {
         raft_protocol: Some(3),
         peers: Some(PeersFile::Servers(Vec::new())),
         has_peers_info: true,
-        failed_snapshots: Vec::new(),
+        are_snapshots_listed: true,
+        failed_snapshots: None,
         keystore: Some(BTreeSet::from([KEY.to_owned()])),
     };
     let paths = ["", "server", "server/raft", "server/raft/raft.db"].map(|path| dir.path().join(path));
@@ -173,5 +174,16 @@ fn unfinished_snapshots_get_one_warning_and_the_indexes_of_their_folders() {
     assert_eq!(indexes, [44, 68, 85, 100, 119, 132, 132].map(Some));
     for messages in [info.stderr, run_to(0, &["audit", &fixture(FAILING)]).stderr] {
         assert_eq!(messages.matches("warning:").count(), 1, "{messages}");
+    }
+}
+
+#[test]
+fn unfinished_snapshots_get_their_warning_unless_the_doctor_reports_them() {
+    let path = fixture(FAILING);
+    for (command, expected) in
+        [(&["state"][..], 1), (&["history", "--all"], 1), (&["doctor", "--until", "131"], 1), (&["doctor"], 0)]
+    {
+        let messages = run(&[command, &[path.as_str()]].concat()).stderr;
+        assert_eq!(messages.matches("7 snapshots were never finished").count(), expected, "{command:?}: {messages}");
     }
 }

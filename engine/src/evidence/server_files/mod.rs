@@ -11,7 +11,7 @@ use super::layer::LogLayer;
 use super::log::LogFacts;
 use super::node_id;
 use super::place::Dir;
-use super::snapshot::{SNAPSHOTS, SnapshotFolder, UNFINISHED};
+use super::snapshot::{FailedSnapshots, SNAPSHOTS, SnapshotFolder, UNFINISHED};
 use crate::types::Index;
 
 pub use peers::{Peer, PeersFile};
@@ -22,9 +22,6 @@ const PROTOCOL: &str = "version";
 const KEYSTORE: &str = "keystore";
 const KEY_SUFFIX: &str = ".nks.json";
 
-/// A single unfinished snapshot may still be being written.
-const MIN_FAILED_SNAPSHOTS: usize = 2;
-
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ServerFiles {
     /// The text of the file `node-id`.
@@ -33,9 +30,10 @@ pub struct ServerFiles {
     pub raft_protocol: Option<u32>,
     pub peers: Option<PeersFile>,
     pub has_peers_info: bool,
-    /// The unfinished snapshots that are newer than the newest finished one, oldest first. The list is empty unless
-    /// there are several.
-    pub failed_snapshots: Vec<SnapshotFolder>,
+    /// False if there is no directory `snapshots`, or it cannot be listed.
+    pub are_snapshots_listed: bool,
+    /// The unfinished snapshots that are newer than the newest finished one, if there are several.
+    pub failed_snapshots: Option<FailedSnapshots>,
     /// The IDs of the root keys that have a file. This is `None` if there is no keystore, or it cannot be listed.
     pub keystore: Option<BTreeSet<String>>,
 }
@@ -64,17 +62,17 @@ impl FileListing {
         if server.is_none() && snapshots.is_none() && peers.is_none() && !has_peers_info {
             return None;
         }
-        let mut folders = snapshots.as_ref().map(snapshot_folders).unwrap_or_default();
+        let listed_folders = snapshots.as_ref().and_then(snapshot_folders);
+        let are_snapshots_listed = listed_folders.is_some();
+        let mut folders = listed_folders.unwrap_or_default();
         let failed_start = folders.iter().rposition(|folder| folder.is_finished).map_or(0, |newest| newest + 1);
-        let mut failed_snapshots = folders.split_off(failed_start);
-        if failed_snapshots.len() < MIN_FAILED_SNAPSHOTS {
-            failed_snapshots.clear();
-        }
+        let failed_snapshots = FailedSnapshots::of(&folders.split_off(failed_start));
         let files = ServerFiles {
             node_id: node_id::beside(raft),
             raft_protocol: read_protocol(raft),
             peers,
             has_peers_info,
+            are_snapshots_listed,
             failed_snapshots,
             keystore: server.and_then(|server| key_ids(&server.dir(KEYSTORE)?)),
         };
@@ -101,12 +99,12 @@ fn read_protocol(raft: &Dir) -> Option<u32> {
     std::str::from_utf8(&bytes).ok()?.trim().parse().ok()
 }
 
-/// Returns the folders of a server's snapshots, oldest first.
-fn snapshot_folders(snapshots: &Dir) -> Vec<SnapshotFolder> {
-    let names = snapshots.names().unwrap_or_default();
+/// Returns the folders of a server's snapshots, oldest first, or `None` if they cannot be listed.
+fn snapshot_folders(snapshots: &Dir) -> Option<Vec<SnapshotFolder>> {
+    let names = snapshots.names()?;
     let mut folders: Vec<_> = names.iter().filter_map(|name| SnapshotFolder::parse(name)).collect();
     folders.sort_by_key(|folder| (folder.index, folder.time));
-    folders
+    Some(folders)
 }
 
 /// The files of a keystore are secret, so they are never opened.

@@ -20,6 +20,23 @@ pub struct SnapshotFolder {
     pub is_finished: bool,
 }
 
+/// Several unfinished snapshots, which are reported together.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FailedSnapshots {
+    pub first: SnapshotFolder,
+    pub last: SnapshotFolder,
+    pub count: usize,
+}
+
+impl FailedSnapshots {
+    /// Returns `None` unless there are several folders, because a single snapshot may still be being written.
+    pub(in crate::evidence) fn of(unfinished: &[SnapshotFolder]) -> Option<Self> {
+        let [first, .., last] = *unfinished else { return None };
+        Some(FailedSnapshots { first, last, count: unfinished.len() })
+    }
+}
+
 impl SnapshotFolder {
     /// Returns `None` unless the name is `<term>-<index>-<milliseconds>`, with or without `.tmp`.
     pub(in crate::evidence) fn parse(name: &str) -> Option<Self> {

@@ -28,7 +28,7 @@ use stream::{RecordDamage, RecordMeasure, StateRecord};
 pub(super) use files::{Meta, converted, in_searched_dir, in_searched_subdirs};
 pub use files::{bare, beside, in_dir, list};
 #[doc(hidden)]
-pub use folder::SnapshotFolder;
+pub use folder::{FailedSnapshots, SnapshotFolder};
 pub(super) use folder::{SNAPSHOTS, UNFINISHED};
 
 /// What is known about a snapshot without reading its state.

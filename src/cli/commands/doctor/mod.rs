@@ -165,6 +165,11 @@ impl DoctorCommand {
             live.earlier_failure =
                 cluster.quote_output(&mut diagnosis.report, &replay, self.output.secret_values(), reporter)?;
         }
+        if !diagnosis.report.has_failing_snapshots()
+            && let Some(warning) = replay.evidence.failed_snapshots_warning()
+        {
+            reporter.warn(warning);
+        }
         for reason in replay.reached.reasons() {
             reporter.warn(reason);
         }

@@ -17,7 +17,7 @@ pub fn snapshots_failing(check: &mut Scenario) {
     check.fires(&story, "server", Warning).has_no_cause();
 
     let before = story.clone();
-    story.remove_file(&attempt(2)).remove_file(&attempt(3)).put_file("raft/peers.info", "");
+    story.remove_file(&attempt(2));
     check.ends_in_ledger(&before, story.wait(1.minute()));
 }
 
@@ -36,7 +36,7 @@ fn one_unfinished_snapshot_is_no_problem_and_three_are_an_error() {
 fn failures_before_a_finished_snapshot_are_no_problem() {
     for version in ["1.7.7", "1.11.3"] {
         let output = run(&["doctor", "--json", &fixture(&format!("reports/snapshots-work-again/{version}.tar.xz"))]);
-        assert!(!output.stderr.contains("warning:"), "{}", output.stderr);
+        assert_eq!(output.stderr.matches("warning:").count(), 1, "{}", output.stderr);
         assert!(output.json()["problems"].as_array().unwrap().iter().all(|problem| problem["object"] != "server"));
     }
 }

@@ -77,6 +77,14 @@ fn a_file_that_nomad_accepts_gets_only_a_note() {
 }
 
 #[test]
+fn a_partial_copy_does_not_show_that_peers_info_is_missing() {
+    let mut story = server_with(READY);
+    let output = story.remove_file("raft/peers.info").remove_file("raft/version").answer_to(&["doctor", "--json"]);
+    assert_eq!(output.json()["problems"], json!([]));
+    assert!(output.stderr.contains("neither peers.info nor version"), "{}", output.stderr);
+}
+
+#[test]
 fn the_recorded_servers_that_recovered_are_ready() {
     for version in ["1.7.7", "1.11.3"] {
         let output = run(&["doctor", "--json", &fixture(&format!("reports/peers-json-ready/{version}.tar.xz"))]);
