@@ -150,8 +150,12 @@ impl Electorate {
     /// Returns true if a log was given for every server that can have the entry at `index`.
     pub fn has_all_logs(&self, servers: &[ComparedServer<'_>], index: Index) -> bool {
         let logs = voting_logs(servers);
-        let present = self.identified(&logs).iter().filter(|identity| identity.last_entry >= index).count();
-        present + self.unidentified(&logs) >= self.servers_at(index)
+        let identified = self.identified(&logs);
+        let present = identified.iter().filter(|identity| identity.last_entry >= index).count();
+        // An unidentified log may come from a server that had already left, unless that server's log is identified.
+        let departed = self.last_entries.len() - self.servers_at(index);
+        let departed_without_log = departed.saturating_sub(identified.len() - present);
+        present + self.unidentified(&logs).saturating_sub(departed_without_log) >= self.servers_at(index)
     }
 
     /// Returns the number of servers that can have received the entry at `index`.

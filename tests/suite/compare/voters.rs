@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use serde_json::Value;
 use tempfile::tempdir;
 
 use super::servers::compare;
@@ -40,13 +41,18 @@ fn a_recovered_server_and_its_old_peer_make_no_majority() {
 /// lists the servers a, b and c, and entry 4 adds d.
 fn last_on_majority(logs: &[(Option<&str>, usize)]) -> Option<u64> {
     let entries = [Some(&["a", "b", "c"][..]), None, None, Some(&["a", "b", "c", "d"]), None];
+    committed(&entries, logs)["majority_to"].as_u64()
+}
+
+/// Returns what `compare` says is committed. An entry with IDs is a configuration, and no log has a current term.
+fn committed(entries: &[Option<&[&str]>], logs: &[(Option<&str>, usize)]) -> Value {
     let entry = |(index, ids): (u64, Option<&[&str]>)| {
         let servers = ids.map(|ids| ids.iter().map(|id| ("192.0.2.1:4647", *id)).collect::<Vec<_>>());
         let kind = if servers.is_some() { LogType::Configuration } else { LogType::Barrier };
         let data = servers.map(|servers| configuration(&servers)).unwrap_or_default();
         Entry { index, term: 1, kind, data, appended_at: None }
     };
-    let entries: Vec<_> = (1..).zip(entries).map(entry).collect();
+    let entries: Vec<_> = (1..).zip(entries.iter().copied()).map(entry).collect();
     let dir = tempdir().unwrap();
     let mut paths = Vec::new();
     for (number, (node_id, len)) in logs.iter().enumerate() {
@@ -59,7 +65,7 @@ fn last_on_majority(logs: &[(Option<&str>, usize)]) -> Option<u64> {
         paths.push(server.to_str().unwrap().to_owned());
     }
     let arguments: Vec<_> = ["compare", "--json"].into_iter().chain(paths.iter().map(String::as_str)).collect();
-    run(&arguments).json()["committed"]["majority_to"].as_u64()
+    run(&arguments).json()["committed"].clone()
 }
 
 #[test]
@@ -69,4 +75,13 @@ fn only_the_logs_of_an_entrys_voters_make_its_majority() {
     assert_eq!(last_on_majority(&[(Some("a"), 5), (Some("d"), 5)]), None, "d had no vote before entry 4");
     assert_eq!(last_on_majority(&[(None, 5), (None, 5)]), None, "one of the logs may be that of d");
     assert_eq!(last_on_majority(&[(Some("a"), 3), (Some("a"), 3)]), None, "two copies of a count once");
+}
+
+#[test]
+fn the_logs_of_servers_that_left_do_not_replace_that_of_a_voter() {
+    let entries = [Some(&["a", "b", "c", "d", "e"][..]), Some(&["a", "b", "c"]), None];
+    let without_c = committed(&entries, &[(None, 3), (None, 3), (None, 2), (None, 2)]);
+    assert_eq!(without_c["majority_to"], 3);
+    assert_ne!(without_c["by"], "majority");
+    assert_eq!(committed(&entries, &[(None, 3), (None, 3), (None, 3), (None, 2), (None, 2)])["by"], "majority");
 }
