@@ -54,6 +54,6 @@ impl DoctorReport {
     /// Returns true if a problem tells of the unfinished snapshots, which then need no warning.
     #[doc(hidden)]
     pub fn has_failing_snapshots(&self) -> bool {
-        self.problems.iter().any(|problem| problem.record.check == CheckId::SnapshotsFailing.into())
+        self.problems.iter().any(|problem| problem.record.check == CheckId::SnapshotsFailing)
     }
 }

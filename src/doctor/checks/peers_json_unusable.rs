@@ -80,8 +80,8 @@ impl PeersJsonUnusable {
     }
 }
 
-/// Returns true if the copy has a file that Nomad itself keeps beside the log. A file that such a copy lacks is taken to
-/// be missing on the server too.
+/// Returns true if the copy has a file that Nomad itself keeps beside the log. A file that such a copy lacks is taken
+/// to be missing on the server too.
 fn is_whole_copy(files: &ServerFiles) -> bool {
     files.has_peers_info || files.raft_protocol.is_some()
 }
