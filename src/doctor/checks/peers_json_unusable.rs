@@ -3,7 +3,6 @@
 use std::collections::HashSet;
 
 use super::*;
-use crate::doctor::types::commands::NextCommand;
 use crate::evidence::server_files::{Peer, PeersFile};
 use crate::fsm::id::Id;
 
@@ -39,7 +38,7 @@ impl PeersJsonUnusable {
     fn find(files: &ServerFiles) -> Option<Self> {
         let peers = files.peers.as_ref()?;
         if !files.has_peers_info {
-            return Some(Self::NoPeersInfo);
+            return is_whole_copy(files).then_some(Self::NoPeersInfo);
         }
         match peers {
             PeersFile::Directory => Some(Self::Directory),
@@ -81,6 +80,12 @@ impl PeersJsonUnusable {
     }
 }
 
+/// Returns true if the copy has a file that Nomad itself keeps beside the log. A file that such a copy lacks is taken
+/// to be missing on the server too.
+fn is_whole_copy(files: &ServerFiles) -> bool {
+    files.has_peers_info || files.raft_protocol.is_some()
+}
+
 fn uses_ids(files: &ServerFiles) -> bool {
     files.raft_protocol.is_some_and(|protocol| protocol >= PROTOCOL_WITH_IDS)
 }
@@ -115,6 +120,7 @@ impl Check for PeersJsonUnusable {
     const INFO: CheckInfo = CheckInfo {
         noun: Some("unusable peers.json"),
         has_answer_in_reason: true,
+        has_only_reason_in_history: true,
         ..CheckInfo::new("peers_json_unusable")
     };
     const GATE: GateRole = GateRole::NotAboutJobs;
@@ -127,15 +133,11 @@ impl Check for PeersJsonUnusable {
 
     fn server_files<'e>(files: &'e ServerFiles, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let symptom = Self::find(files)?;
-        found(move || {
-            Diagnosis::new(cluster.now.as_upper_bound(), symptom)
-                .effect(SymptomEffect::Stuck)
-                .next(NextCommand::EntryTypes)
-        })
+        found(move || Diagnosis::new(cluster.now.as_upper_bound(), symptom).effect(SymptomEffect::Stuck))
     }
 
     fn can_judge_files(files: &ServerFiles) -> bool {
-        files.peers != Some(PeersFile::Unread)
+        is_whole_copy(files) && files.peers != Some(PeersFile::Unread)
     }
 
     fn note_on_files(files: &ServerFiles) -> Option<String> {
@@ -143,6 +145,11 @@ impl Check for PeersJsonUnusable {
             return None;
         }
         let (condition, servers) = match files.peers.as_ref()? {
+            _ if !is_whole_copy(files) => {
+                let note = "this copy has peers.json, but neither peers.info nor version; if the server lacks \
+                            peers.info too, its next start will delete peers.json unread";
+                return Some(note.to_owned());
+            }
             PeersFile::Servers(servers) if uses_ids(files) => ("", servers.clone()),
             PeersFile::Servers(servers) => (" if the server uses raft protocol 3", servers.clone()),
             PeersFile::Addresses(addresses) => {

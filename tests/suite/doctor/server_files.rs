@@ -22,8 +22,8 @@ fn an_earlier_moment_ignores_the_files() {
     let mut story = story_without_its_key();
     let earlier = (story.next_index() - 1).to_string();
     story.elect_leader();
-    assert_eq!(story.answer_to(&["doctor"]).code, 1);
-    assert_eq!(story.answer_to(&["doctor", "--until", &earlier]).code, 0);
+    assert_eq!(story.answer_to(&["doctor", "--json"]).json()["problems"][0]["check"], "key_not_in_keystore");
+    assert_eq!(story.answer_to(&["doctor", "--json", "--until", &earlier]).json()["problems"], json!([]));
 }
 
 #[test]
@@ -50,4 +50,28 @@ fn a_stored_problem_keeps_its_id_until_a_copy_shows_its_end() {
     assert_eq!(problems(ledger, &[]), json!([{"id": id, "open": false, "since": start, "until": end}]));
     assert_eq!(problems(ledger, &["--until", &(end - 1).to_string()]), open);
     assert_eq!(problems(ledger, &["--until", &(start - 1).to_string()]), json!([]));
+}
+
+#[test]
+fn a_copy_of_only_the_log_in_its_directory_ends_no_problem() {
+    let dir = tempdir().unwrap();
+    let ledger = dir.path().join("ledger.db");
+    let ledger = ledger.to_str().unwrap();
+    let files = [
+        "raft/peers.info",
+        "raft/peers.json",
+        "raft/snapshots/2-2-1767225600020.tmp/meta.json",
+        "raft/snapshots/2-3-1767225600030.tmp/meta.json",
+    ];
+    let mut whole = Story::new();
+    whole.put_file("node-id", "").wait(jiff::Span::new().minutes(1));
+    let mut partial = whole.clone();
+    for file in files {
+        whole.put_file(file, "");
+    }
+    whole.answer_to(&["audit", "--db", ledger]);
+    partial.elect_leader().answer_to(&["audit", "--db", ledger]);
+    let query = "[.problems[] | select(.open) | .check] | sort";
+    let open = run(&["doctor", "--jq", query, ledger]).json();
+    assert_eq!(open, json!(["peers_json_unusable", "snapshots_failing"]));
 }
