@@ -93,8 +93,8 @@ pub struct Ledger {
     /// This must be dropped after the connection, and before the recorder's lock.
     claim: Option<WriteClaim>,
     path: PathBuf,
-    new: Option<NewLedger>,
     /// This is set for a new ledger until its first commit, which gives the file its name.
+    new: Option<NewLedger>,
     /// True if the file has an older schema until the transaction is committed.
     is_migrating: bool,
     /// True for a recorder, which begins another transaction after each commit.

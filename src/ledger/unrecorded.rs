@@ -9,8 +9,8 @@ use crate::types::Index;
 pub(super) enum Unrecorded {
     Events,
     Specs,
-    Accessors,
     /// The accessors of the tokens that sent requests.
+    Accessors,
     Problems,
     /// The status changes and registrations of nodes. No later run adds them, because migrated acts stay as they are.
     Nodes,

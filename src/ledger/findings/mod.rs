@@ -73,8 +73,8 @@ impl<'b> FindingBatch<'b> {
 
 /// What a run has seen, apart from its findings.
 pub(super) struct MergeScope<'s> {
-    pub authority: Authority,
     /// This says whether the run or the ledger decides at each index.
+    pub authority: Authority,
     /// The ledger's rows that had ended before this index stay as they are.
     pub first: Index,
     /// The run's findings about single entries are saved from this index on.

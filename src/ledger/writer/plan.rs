@@ -99,8 +99,8 @@ impl RangePlan {
 
 /// The entries whose acts came from a copy that knew at least as much as this one.
 struct BetterSources {
-    ranked: EntryRanges,
     /// These entries came from a copy whose rank is at least as good.
+    ranked: EntryRanges,
     /// What an older schema recorded counts only where this copy has no state.
     migrated: EntryRanges,
 }

@@ -24,8 +24,8 @@ pub(super) struct Run<'b> {
     pub rules: RunRules,
     pub ranges: RunRanges,
     pub removed: RemovedEntries,
-    pub details: EntryDetails,
     /// The times and senders that the next commit copies to other rows.
+    pub details: EntryDetails,
     pub has_committed: bool,
     /// SQLite's count of changed rows at the last commit.
     committed_changes: u64,
