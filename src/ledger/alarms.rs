@@ -58,7 +58,7 @@ impl OpenAlarms {
     pub fn list_newer_as_unreported(&self, conn: &Connection, jobs: &JobIds) -> Sqlite<()> {
         use FindingKind::{RestartBelowThreshold, StatusMismatch, SummaryShape};
         let failing_kinds = [FAULT_KIND, RestartBelowThreshold.name(), StatusMismatch.name(), SummaryShape.name()];
-        let mut unreported = read_unreported(conn)?;
+        let mut unreported: Vec<UnreportedAlarm> = store::meta::unreported(conn)?;
         let of_jobs = unreported.extract_if(.., |alarm| jobs.includes(alarm.subject.job.as_deref()));
         let listed: BTreeSet<_> = of_jobs.map(|alarm| alarm.subject).collect();
         for (subject, since) in OpenAlarms::read(conn, jobs)?.0 {
@@ -79,10 +79,6 @@ impl From<Vec<OpenSubject>> for OpenAlarms {
     }
 }
 
-fn read_unreported(conn: &Connection) -> Sqlite<Vec<UnreportedAlarm>> {
-    store::meta::unreported(conn)
-}
-
 /// Marks what an earlier run has saved and reported. `last` is the ledger's last entry before this run.
 /// `continues_stored` says whether a fault that was found in a snapshot is one that the ledger has.
 pub(super) fn mark_known(
@@ -97,7 +93,7 @@ pub(super) fn mark_known(
     } else {
         store::finding::unended_subjects(conn)?.into()
     };
-    for alarm in read_unreported(conn)? {
+    for alarm in store::meta::unreported::<UnreportedAlarm>(conn)? {
         reported.remove(&alarm.subject);
     }
     for fault in &mut audited.faults {
@@ -133,7 +129,7 @@ impl ReportedFindings<'_> {
     pub(super) fn remove_from_unreported(&self, conn: &Connection) -> Sqlite<()> {
         let open = self.findings.iter().filter(|finding| finding.end().is_none());
         let reported: BTreeSet<_> = open.map(|finding| AlarmSubject::from(*finding)).collect();
-        let mut unreported = read_unreported(conn)?;
+        let mut unreported: Vec<UnreportedAlarm> = store::meta::unreported(conn)?;
         unreported.retain(|alarm| alarm.since > self.last || !reported.contains(&alarm.subject));
         store::meta::put_unreported(conn, &unreported)
     }

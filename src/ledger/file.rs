@@ -70,7 +70,7 @@ pub(super) fn exists(path: &Path) -> Result<bool, LedgerProblem> {
 }
 
 /// Checks a ledger that is about to get new rows, and takes it over if it was an export.
-pub(super) fn check_kept(conn: &Connection) -> Result<(), LedgerProblem> {
+pub(super) fn check_and_adopt(conn: &Connection) -> Result<(), LedgerProblem> {
     if is_small(conn)? {
         check_integrity(conn)?;
     }

@@ -11,6 +11,7 @@ use super::{LedgerProblem, store};
 
 use crate::evidence::reserved::FileIdentity;
 
+/// A writer tries this often to lock the file, because each recorder that ends removes it.
 const ATTEMPTS: usize = 5;
 
 /// SQLite's lock on the empty file `LEDGER-lock`. The system releases it if the process is killed.

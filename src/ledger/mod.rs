@@ -131,7 +131,7 @@ impl Ledger {
         } else {
             let conn = file::begin_writing(path)?;
             claim = Some(WriteClaim::take(path)?);
-            file::check_kept(&conn)?;
+            file::check_and_adopt(&conn)?;
             (conn, None)
         };
         if lock.is_none() {
@@ -217,7 +217,7 @@ impl Ledger {
         if was_new {
             self.conn = file::begin_writing(&self.path)?;
             self.claim = Some(WriteClaim::take(&self.path)?);
-            file::check_kept(&self.conn)?;
+            file::check_and_adopt(&self.conn)?;
             store::database::commit(&self.conn)?;
         }
         // This waits for the first commit, because a log that is refused must leave the file as it was.

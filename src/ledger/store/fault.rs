@@ -208,7 +208,7 @@ pub(crate) fn reaching(conn: &Connection, first: Index, jobs: &JobIds) -> Result
 /// state shows. The fault has its exact start, and its guilty entries from the index `first` on.
 pub(crate) fn begun_before_state(conn: &Connection, job: &JobKey, at: Index, first: Index) -> Result<Option<FaultRow>> {
     let sql = format!(
-        "{SELECT} WHERE namespace = ?1 AND job = ?2 AND (+idx < ?3 OR (+idx = ?3 AND entry != 'snapshot'))
+        "{SELECT} WHERE namespace = ?1 AND job = ?2 AND (+idx < ?3 OR (+idx = ?3 AND entry != '{STATE_AS_ENTRY}'))
                     AND (lasts = 1 OR (lasts = 0 AND until_idx > ?3))"
     );
     let Some(mut fault) = conn.rows(&sql, values![job.namespace, job.id, at], read)?.pop() else { return Ok(None) };

@@ -4,6 +4,7 @@
 //! is so at a snapshot, and after each entry that a run has replayed. A *gap* is a range of entries that the ledger
 //! lacks. A *count gap* is any range that no run has replayed, whether or not the ledger has its entries.
 
+use std::fmt;
 use std::ops::RangeInclusive;
 
 use rusqlite::{Connection, Result};
@@ -15,10 +16,20 @@ use super::snapshot::{
 };
 use super::sql::{CachedQueries, ReadColumns, values};
 use crate::ledger::{CountGap, LedgerGap, RangeCoverage};
+use crate::query::history::why::UNKNOWN_OUTCOME;
 use crate::types::{Index, Term};
 
 /// This condition holds for the rows of `entry` that a run has replayed.
-pub(super) const IS_REPLAYED: &str = "outcome != 'unknown'";
+pub(super) const IS_REPLAYED: ReplayedCondition = ReplayedCondition;
+
+/// This displays as SQL. A constant string could not include another constant.
+pub(super) struct ReplayedCondition;
+
+impl fmt::Display for ReplayedCondition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "outcome != '{UNKNOWN_OUTCOME}'")
+    }
+}
 
 /// Returns the last entry or snapshot, or `None` if the ledger is empty.
 pub(crate) fn last_index(conn: &Connection) -> Result<Option<Index>> {

@@ -116,7 +116,6 @@ fn ten_times_the_gaps_cost_the_queries_of_the_manual_at_most_twelve_times_the_st
     });
     for sql in &queries {
         let [few, many] = [steps(&few.0, sql), steps(&many.0, sql)];
-        println!("{few} and {many} steps: {sql}");
         assert!(many <= few * 12, "{few} steps with 200 gaps, and {many} with 2,000: {sql}");
     }
 }
