@@ -10,9 +10,9 @@ use rusqlite::{Connection, Result as Sqlite};
 
 use super::health;
 use crate::doctor::{EndEvidence, Mark, Problem, ProblemKey, ProblemObject, StateGap};
+use crate::ledger::store;
 use crate::ledger::store::health::HealthObject;
 use crate::ledger::store::job_row::JobValues;
-use crate::ledger::store::{self, NEVER};
 use crate::replay::clock::{EntryRef, EntryTime, TimeSource};
 use crate::types::{Index, JobKey};
 
@@ -26,7 +26,7 @@ impl StateGaps {
             let last_known = store::times::mark(conn, store::states::before(conn, index)?)?;
             let mut snapshot = store::times::mark(conn, index)?;
             if !has_later_time(snapshot, last_known) {
-                snapshot.time = store::times::first_in(conn, index..=NEVER)?;
+                snapshot.time = store::times::next_from(conn, index)?;
             }
             if last_known.index < snapshot.index {
                 gaps.push(StateGap { last_known, snapshot });

@@ -90,6 +90,14 @@ pub(crate) fn last_mark_up_to(conn: &Connection, at: Index) -> Result<Mark> {
     mark(conn, conn.find_index(sql, values![at])?.unwrap_or(at))
 }
 
+/// Returns the leader's time for the first entry at or after `first`, or else the next time in a body. Unlike
+/// [`first_in`], it never scans, which matters in a ledger whose entries have no times.
+pub(crate) fn next_from(conn: &Connection, first: Index) -> Result<Option<Timestamp>> {
+    let sql = "SELECT coalesce((SELECT appended_at FROM entry WHERE idx >= ?1 ORDER BY idx LIMIT 1),
+                               (SELECT time FROM entry_time WHERE idx >= ?1 ORDER BY idx LIMIT 1))";
+    conn.find_time(sql, values![first])
+}
+
 /// Returns the time of the first dated entry among these indexes.
 pub(crate) fn first_in(conn: &Connection, indexes: RangeInclusive<Index>) -> Result<Option<Timestamp>> {
     outermost_time(conn, indexes, "ASC")
