@@ -31,6 +31,7 @@ pub(super) struct StoredEntryFacts {
 pub(super) enum EffectComparison {
     /// No earlier run has replayed the entry, so there is nothing to compare.
     Unknown,
+    /// The effect is the same, or the decision [does not depend on it](CopyFacts::needs_comparison).
     Same,
     /// The effect differs, but other rules, lost entries or a missing snapshot can be the reason.
     Explained,
@@ -59,6 +60,13 @@ pub(super) struct CopyFacts {
     pub has_explained_difference: bool,
     /// True if the run has corrected an entry or a state on which the ledger's next rows rest.
     pub is_correcting: bool,
+}
+
+impl CopyFacts {
+    /// Returns false if the decision is the same whether or not the entry has the stored effect.
+    pub fn needs_comparison(self) -> bool {
+        !self.is_correcting && !self.has_explained_difference
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -236,6 +244,18 @@ mod tests {
             kept.showing(Conclusion::DifferenceIsExplained, ClusterSign::Nothing)
         );
         assert_eq!(decide(same_bytes(Unexplained, CopyFacts { has_explained_difference: true, ..TRUSTED })), kept);
+    }
+
+    #[test]
+    fn a_comparison_that_is_not_needed_changes_no_decision() {
+        for copy in [CopyFacts { is_correcting: true, ..TRUSTED }, CopyFacts { has_explained_difference: true, ..JSON }]
+        {
+            assert!(!copy.needs_comparison());
+            for effect in [Explained, Unexplained] {
+                assert_eq!(decide(same_bytes(effect, copy)), decide(same_bytes(Same, copy)));
+                assert_eq!(decide(other_bytes(effect, copy)), decide(other_bytes(Same, copy)));
+            }
+        }
     }
 
     #[test]

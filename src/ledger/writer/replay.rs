@@ -228,10 +228,11 @@ impl LedgerWriter<'_> {
         entry: &LogEntry,
         matched: &EntryMatch,
     ) -> Sqlite<EntryDecision> {
+        let copy = self.copy_facts();
         let mut stored = None;
         let mut difference = None;
         if let Some(kept) = matched.kept() {
-            if kept.is_replayed() {
+            if kept.is_replayed() && copy.needs_comparison() {
                 difference = effect::difference(self.run.conn(), replayed, kept)?;
             }
             let effect = match difference {
@@ -249,7 +250,7 @@ impl LedgerWriter<'_> {
             _ => ReplayOutcome::Other,
         };
         let identifies_cluster = entry.identifies_cluster();
-        let decision = decision::decide(EntryFacts { stored, outcome, identifies_cluster, copy: self.copy_facts() });
+        let decision = decision::decide(EntryFacts { stored, outcome, identifies_cluster, copy });
 
         self.disagreement.has_other_bytes |= matched.is_variant() && decision.conclusion != Conclusion::CopyIsDamaged;
         self.note_conclusions(decision, replayed, difference);
