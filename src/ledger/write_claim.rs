@@ -45,9 +45,11 @@ fn set_lock(file: &File, is_locked: bool) -> io::Result<()> {
     use nix::libc;
 
     let kind = if is_locked { libc::F_WRLCK } else { libc::F_UNLCK };
-    // SQLite locks only the 512 bytes at the offset of one gibibyte.
-    let first_byte = libc::flock { l_type: kind as _, l_whence: libc::SEEK_SET as _, l_start: 0, l_len: 1, l_pid: 0 };
-    fcntl(file, FcntlArg::F_OFD_SETLK(&first_byte))?;
+    // SQLite stores nothing in the page at the offset of one gibibyte, and locks only its first 512 bytes. A lock on
+    // a byte with data would fail SQLite's reads and writes on a file system whose locks are mandatory.
+    let l_start = 0x4000_0000 + 512;
+    let byte = libc::flock { l_type: kind as _, l_whence: libc::SEEK_SET as _, l_start, l_len: 1, l_pid: 0 };
+    fcntl(file, FcntlArg::F_OFD_SETLK(&byte))?;
     Ok(())
 }
 
