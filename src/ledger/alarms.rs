@@ -13,7 +13,8 @@ use serde::{Deserialize, Serialize};
 
 use super::store::finding::{FAULT_KIND, OpenSubject};
 use super::store::job_ids::JobIds;
-use super::{LedgerError, LedgerProblem, file, store};
+use super::write_claim::WriteConnection;
+use super::{LedgerError, LedgerProblem, store};
 use crate::audit::Audited;
 use crate::audit::fault::{Fault, job_of};
 use crate::audit::finding::{Finding, FindingKind};
@@ -121,8 +122,9 @@ impl ReportedFindings<'_> {
     }
 
     fn try_save(&self, ledger: &Path) -> Result<(), LedgerProblem> {
-        let conn = file::begin_writing(ledger)?;
+        let conn = WriteConnection::begin(ledger)?;
         self.remove_from_unreported(&conn)?;
+        conn.release_claim();
         Ok(store::database::commit(&conn)?)
     }
 

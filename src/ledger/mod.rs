@@ -41,10 +41,10 @@ use std::time::Duration;
 
 use rusqlite::Connection;
 
-use self::write_claim::WriteClaim;
 use companions::{LedgerFiles, OldCompanions};
 use file::NewLedger;
 use lock::RecorderLock;
+use write_claim::WriteConnection;
 
 #[doc(hidden)]
 pub use alarms::ReportedFindings;
@@ -89,9 +89,8 @@ pub(crate) enum Durability {
 /// An open ledger, in one transaction until [`LedgerWriter::finish`] ends it.
 #[derive(Debug)]
 pub struct Ledger {
-    conn: Connection,
-    /// This must be dropped after the connection, and before the recorder's lock.
-    claim: Option<WriteClaim>,
+    /// This must be dropped before the recorder's lock.
+    conn: WriteConnection,
     path: PathBuf,
     /// This is set for a new ledger until its first commit, which gives the file its name.
     new: Option<NewLedger>,
@@ -125,12 +124,10 @@ impl Ledger {
         let files = Some(LedgerFiles::reserve(path));
         let mut lock = if is_recording { Some(RecorderLock::take(path)?) } else { RecorderLock::take_existing(path)? };
         let page_bytes = if is_recording { RECORDER_PAGE_BYTES } else { PAGE_BYTES };
-        let mut claim = None;
         let (conn, new) = if is_new {
-            NewLedger::create(path, page_bytes).map(|(conn, new)| (conn, Some(new)))?
+            NewLedger::create(path, page_bytes).map(|(conn, new)| (WriteConnection::unclaimed(conn), Some(new)))?
         } else {
-            let conn = file::begin_writing(path)?;
-            claim = Some(WriteClaim::take(path)?);
+            let conn = WriteConnection::begin(path)?;
             file::check_and_adopt(&conn)?;
             (conn, None)
         };
@@ -145,7 +142,6 @@ impl Ledger {
         store::database::set_savepoint(&conn)?;
         Ok(Ledger {
             conn,
-            claim,
             path: path.to_owned(),
             new,
             is_migrating,
@@ -169,8 +165,7 @@ impl Ledger {
     /// Wraps a connection whose file needs no lock and no care. Errors call the ledger by this `name`.
     fn around(conn: Connection, name: &str) -> Self {
         Ledger {
-            conn,
-            claim: None,
+            conn: WriteConnection::unclaimed(conn),
             path: name.into(),
             new: None,
             is_migrating: false,
@@ -193,11 +188,8 @@ impl Ledger {
             self.has_unflushed = true;
             return Ok(());
         }
-        if !self.is_recording
-            && let Some(claim) = &self.claim
-        {
-            // A writer that waits under the same name gets the file with this commit, and must not find it claimed.
-            claim.release();
+        if !self.is_recording {
+            self.conn.release_claim();
         }
         store::database::commit(&self.conn).map_err(|error| match error.into() {
             LedgerProblem::Busy if !self.is_recording => error::blocked_by_reader(),
@@ -215,8 +207,7 @@ impl Ledger {
     /// Lets a recorder go on after a commit. `was_new` is true if that commit has given the file its name.
     fn begin_next_transaction(&mut self, was_new: bool) -> Result<(), LedgerProblem> {
         if was_new {
-            self.conn = file::begin_writing(&self.path)?;
-            self.claim = Some(WriteClaim::take(&self.path)?);
+            self.conn = WriteConnection::begin(&self.path)?;
             file::check_and_adopt(&self.conn)?;
             store::database::commit(&self.conn)?;
         }

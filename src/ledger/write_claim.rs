@@ -6,15 +6,62 @@
 
 use std::fs::File;
 use std::io;
+use std::ops::Deref;
 use std::path::Path;
 
-/// Closing this file drops SQLite's locks in the same process, so a claim must outlive the ledger's connection.
+use rusqlite::Connection;
+
+use super::{LedgerProblem, file};
+
+/// A writer's connection, with its claim on the ledger's file.
 #[derive(Debug)]
-pub(super) struct WriteClaim(Option<File>);
+pub(super) struct WriteConnection {
+    conn: Connection,
+    /// Closing the claim's file drops SQLite's locks in the same process, so this field must follow the connection.
+    claim: WriteClaim,
+}
+
+impl WriteConnection {
+    /// Opens an existing ledger, begins a transaction, and claims the file.
+    pub fn begin(ledger: &Path) -> Result<Self, LedgerProblem> {
+        let conn = file::begin_writing(ledger)?;
+        let claim = WriteClaim::take(ledger)?;
+        Ok(WriteConnection { conn, claim })
+    }
+
+    /// Wraps a connection that only reads, or whose file no other process can open.
+    pub fn unclaimed(conn: Connection) -> Self {
+        WriteConnection { conn, claim: WriteClaim(None) }
+    }
+
+    /// This must come before the end of the last transaction. A writer that waits under the same name gets the file
+    /// at that moment, and must not find it claimed.
+    pub fn release_claim(&self) {
+        self.claim.release();
+    }
+}
+
+impl Deref for WriteConnection {
+    type Target = Connection;
+
+    fn deref(&self) -> &Connection {
+        &self.conn
+    }
+}
+
+impl Drop for WriteConnection {
+    /// Releases the claim before the connection closes, which ends the transaction of a run that has failed.
+    fn drop(&mut self) {
+        self.release_claim();
+    }
+}
+
+#[derive(Debug)]
+struct WriteClaim(Option<File>);
 
 impl WriteClaim {
     /// The caller must be in a write transaction, which keeps out any other writer under the same name.
-    pub fn take(ledger: &Path) -> io::Result<Self> {
+    fn take(ledger: &Path) -> io::Result<Self> {
         if !cfg!(target_os = "linux") {
             return Ok(WriteClaim(None));
         }
@@ -30,7 +77,7 @@ impl WriteClaim {
     }
 
     /// Lets the next writer in, but keeps the file open.
-    pub fn release(&self) {
+    fn release(&self) {
         if let Some(file) = &self.0 {
             // The lock also ends when the file is closed.
             let _ = set_lock(file, false);
@@ -56,4 +103,40 @@ fn set_lock(file: &File, is_locked: bool) -> io::Result<()> {
 #[cfg(not(target_os = "linux"))]
 fn set_lock(_: &File, _: bool) -> io::Result<()> {
     Err(io::ErrorKind::Unsupported.into())
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+    use crate::ledger::{Durability, Ledger, ReportedFindings};
+    use crate::types::Index;
+
+    fn create_ledger(path: &Path) {
+        Ledger::open(path).unwrap().commit(Durability::Flushed).unwrap();
+    }
+
+    #[test]
+    fn reported_findings_are_not_saved_in_a_claimed_ledger() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("ledger.db");
+        create_ledger(&path);
+        let reported = ReportedFindings { findings: Vec::new(), last: Index(0) };
+        let claim = WriteClaim::take(&path).unwrap();
+        assert!(reported.save(&path).unwrap_err().to_string().contains("under another name"));
+        claim.release();
+        reported.save(&path).unwrap();
+    }
+
+    #[test]
+    fn a_run_that_fails_releases_its_claim_before_its_files_close() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("ledger.db");
+        create_ledger(&path);
+        let ledger = Ledger::open(&path).unwrap();
+        // This descriptor keeps the lock unless it is released explicitly.
+        let _duplicate = ledger.conn.claim.0.as_ref().unwrap().try_clone().unwrap();
+        assert!(WriteClaim::take(&path).is_err());
+        drop(ledger);
+        WriteClaim::take(&path).unwrap();
+    }
 }
