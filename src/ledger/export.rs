@@ -85,10 +85,16 @@ impl Ledger {
         let mut output = OutputFile::create(path, |_| is_export.is_some())?;
         let copy = NamedTempFile::new_in(&output.folder)?;
         store::database::copy_to(&self.conn, copy.path())?;
-        store::meta::mark_as_export(&Connection::open(copy.path())?)?;
+        turn_into_export(&Connection::open(copy.path())?)?;
         output.file = copy.reopen()?;
         Ok(output.finish_database()?)
     }
+}
+
+/// An export is meant to be passed on, so it does not say where the copies of the log were.
+fn turn_into_export(copy: &Connection) -> rusqlite::Result<()> {
+    store::source::erase_paths(copy)?;
+    store::meta::mark_as_export(copy)
 }
 
 /// Turns an export into a kept ledger, unless it holds a history that never happened.
@@ -97,4 +103,25 @@ pub(super) fn adopt(conn: &Connection) -> Result<(), LedgerProblem> {
         return Err(LedgerProblem::NotALedger("an export of an altered history"));
     }
     Ok(store::meta::unmark_as_export(conn)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ledger::Durability;
+    use crate::ledger::store::source::SourceRow;
+    use crate::types::Index;
+
+    #[test]
+    fn an_export_does_not_say_where_the_copies_were() {
+        let mut ledger = Ledger::temporary().unwrap();
+        let mut row = SourceRow { id: None, first: Index(1), last: Index(2), base: None, proven: Index(0) };
+        store::source::save(&ledger.conn, &mut row, Some("/srv/private-folder/raft.db")).unwrap();
+        ledger.commit(Durability::Flushed).unwrap();
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("export.db");
+        ledger.export_to(&path).unwrap();
+        assert!(!String::from_utf8_lossy(&std::fs::read(&path).unwrap()).contains("private-folder"));
+        assert_eq!(store::source::first_index(&Connection::open(&path).unwrap()).unwrap(), Some(Index(1)));
+    }
 }

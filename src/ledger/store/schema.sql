@@ -224,7 +224,8 @@ CREATE TABLE source (
     base_idx INTEGER,          -- the copy had a state for the entries after this one
     kind TEXT NOT NULL,        -- log; restore: indexes that a restore skipped; migrated: an older schema had the entries
     proven_idx INTEGER,        -- the last entry that this copy proves to be committed
-    path TEXT                  -- where the copy was when it was added; NULL for a pipe, and before schema 17
+    path TEXT                  -- where the copy was when it was added; NULL for a pipe or a file descriptor, in an
+                               -- export, and before schema 17
 );
 
 -- Each name of each ACL token, also after its deletion.

@@ -63,6 +63,12 @@ pub(crate) fn path_of(conn: &Connection, row: &SourceRow) -> Result<Option<Strin
     conn.value("SELECT path FROM source WHERE id = ?", [row.id])
 }
 
+/// Removes the paths of all copies, and overwrites the space that they took in the file.
+pub(crate) fn erase_paths(conn: &Connection) -> Result<()> {
+    conn.pragma_update(None, "secure_delete", true)?;
+    conn.run("UPDATE source SET path = NULL WHERE path NOT NULL", [])
+}
+
 /// Inserts or updates a row for the copy at `path`, and gives it its ID. An earlier row for the beginning of the same
 /// copy is deleted, because it adds nothing.
 pub(crate) fn save(conn: &Connection, row: &mut SourceRow, path: Option<&str>) -> Result<()> {

@@ -46,7 +46,7 @@ pub(super) struct LogCopy<'b> {
     pub is_damaged: bool,
     /// True if the log was printed as JSON, and so has other bytes than its server wrote.
     pub is_json: bool,
-    /// The absolute path under which the copy can be added again. A pipe has none.
+    /// The absolute path under which the copy can be added again. A pipe or a file descriptor has none.
     pub path: Option<String>,
 }
 
@@ -61,7 +61,14 @@ impl LogCopy<'_> {
 /// The path of a log in an archive goes on inside that archive, so this returns the archive's own.
 fn path_on_disk(log: &Path) -> Option<String> {
     let path = if log.is_dir() { log } else { log.ancestors().find(|path| path.is_file())? };
-    Some(std::path::absolute(path).ok()?.display().to_string())
+    let path = std::path::absolute(path).ok()?;
+    if is_descriptor(&path) { None } else { Some(path.display().to_string()) }
+}
+
+/// Returns true if the path names a file descriptor, which leads to another file in the next process.
+fn is_descriptor(path: &Path) -> bool {
+    let is_in_proc = path.starts_with("/proc") && path.iter().any(|part| part == "fd");
+    is_in_proc || path.starts_with("/dev/fd") || path.starts_with("/dev/stdin")
 }
 
 #[derive(Default)]
@@ -191,5 +198,23 @@ impl IndexRanges {
     /// Returns the lowest index of the set that is greater than `index`.
     pub fn first_after(&self, index: Index) -> Option<Index> {
         self.0.iter().find(|range| *range.end() > index).map(|range| index.next().max(*range.start()))
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use std::os::fd::AsRawFd;
+
+    use super::*;
+
+    #[test]
+    fn a_file_that_is_read_through_a_descriptor_has_no_path() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        assert_eq!(path_on_disk(&file.path().join("raft/raft.db")).as_deref(), file.path().to_str());
+        for folder in ["/dev/fd", "/proc/self/fd"] {
+            assert_eq!(path_on_disk(&Path::new(folder).join(file.as_raw_fd().to_string())), None);
+        }
+        assert!(is_descriptor(Path::new("/dev/stdin")));
+        assert!(!is_descriptor(Path::new("/dev/shm/fd/raft.db")));
     }
 }
