@@ -35,9 +35,28 @@ static NO_PROBLEM_AFTER_GAP: LazyLock<String> = LazyLock::new(|| {
     )
 });
 
-const JOB_STARTED: &str = "
-    SELECT min(idx) FROM health
-     WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3 AND condition != 'idle'";
+/// An act starts a job if it registers the job with a count above zero, ends its stop, or reverts it. A higher count
+/// alone starts only a job that is not stopped.
+static JOB_STARTED: LazyLock<String> = LazyLock::new(|| {
+    let has_count = "EXISTS (SELECT 1 FROM json_each(facts, '$.details') WHERE value ->> '$.count' > 0)";
+    let changes_count = "EXISTS (SELECT 1 FROM json_each(facts, '$.details[1]') WHERE value ->> '$.count.to' > 0)";
+    let idle_reason = "SELECT facts ->> '$.idle.reason' FROM health
+                        WHERE idx <= ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3
+                        ORDER BY idx DESC, id DESC LIMIT 1";
+    format!(
+        "SELECT min(idx) FROM (
+            SELECT min(idx) AS idx FROM health
+             WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3 AND condition != 'idle'
+             UNION ALL
+            SELECT min(idx) FROM {ACTS_OF_JOB} AND NOT {IS_REPLAYED} AND object IS NULL
+               AND CASE WHEN verb IN ('registered', 'registered_or_updated') THEN {has_count}
+                        WHEN verb = 'scaled_to' THEN {has_count} AND ({idle_reason}) IS NOT 'stopped'
+                        WHEN verb = 'changed' THEN
+                             facts ->> '$.details[0]' = 'started' OR facts ->> '$.details[0].reverted' NOT NULL
+                             OR {changes_count} AND ({idle_reason}) IS NOT 'stopped'
+                   END)"
+    )
+});
 
 /// A snapshot does not show why a job is gone, even if the job has a row of health there. If the ledger has all entries
 /// before that snapshot, and nobody has changed the job in them, it was collected and not stopped.
@@ -117,7 +136,7 @@ pub(crate) fn find(conn: &Connection, sign: EndingSign, problem: &Problem, after
         EndingSign::Gap => states::next_discontinuity(conn, after),
         EndingSign::NoProblemAfterGap => conn.find_index(&NO_PROBLEM_AFTER_GAP, values![after, namespace, job]),
         EndingSign::Restore => states::first_restored_state(conn, after.next()..=NEVER),
-        EndingSign::JobStarted => conn.find_index(JOB_STARTED, values![after, namespace, job]),
+        EndingSign::JobStarted => conn.find_index(&JOB_STARTED, values![after, namespace, job]),
         EndingSign::JobStopped => conn.find_index(&JOB_STOPPED, values![after, namespace, job]),
         EndingSign::JobWorks => conn.find_index(JOB_WORKS, values![after, namespace, job]),
         EndingSign::NewVersion => conn.find_index(NEW_VERSION, values![after, namespace, job, false]),
@@ -150,4 +169,68 @@ pub(crate) fn job_gone(conn: &Connection, problem: &Problem, after: Index, befor
                     SELECT 1 FROM job_row WHERE job_row.idx = snapshot.idx AND namespace = ?2 AND job = ?3))"
     );
     conn.find_index(&sql, values![after, problem.namespace, problem.object, before])
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::cluster::acts::{GroupCount, JobAction, JobChange, JobEdit};
+    use crate::ledger::Ledger;
+
+    /// The job is idle for this `reason` since entry 1, and entry 2 has the action and this outcome.
+    fn starts_job(reason: &str, action: &JobAction, outcome: &str) -> bool {
+        let ledger = Ledger::temporary().unwrap();
+        let conn = ledger.connection();
+        let health = "INSERT INTO health (idx, object_kind, namespace, object, condition, facts)
+                      VALUES (1, 'job', 'default', 'web', 'idle', ?)";
+        conn.execute(health, [json!({ "idle": { "reason": reason } }).to_string()]).unwrap();
+        let entry =
+            "INSERT INTO entry (idx, term, log_type, bytes, outcome, hash) VALUES (2, 1, 'LogCommand', 0, ?, '')";
+        conn.execute(entry, [outcome]).unwrap();
+        let event = "INSERT INTO event (idx, kind, namespace, job, text, scope, object_kind, verb, facts)
+                     SELECT 2, '', 'default', 'web', '', 'cluster', 'job', key, json_object('details', json(value))
+                       FROM json_each(?)";
+        conn.execute(event, [json!(action).to_string()]).unwrap();
+        conn.find_index(&JOB_STARTED, (1, "default", "web")).unwrap() == Some(Index(2))
+    }
+
+    fn groups(count: i64) -> Vec<GroupCount> {
+        vec![GroupCount { name: "app".into(), count }]
+    }
+
+    #[test]
+    fn an_act_starts_a_job_only_where_no_run_has_replayed_it() {
+        for action in [
+            JobAction::Registered(groups(1)),
+            JobAction::RegisteredOrUpdated(groups(2)),
+            JobAction::Changed(JobEdit::Started, None),
+            JobAction::Changed(JobEdit::Reverted { to: 0 }, None),
+        ] {
+            assert!(starts_job("stopped", &action, "unknown"), "{action:?}");
+            assert!(!starts_job("stopped", &action, "applied"), "{action:?}");
+        }
+    }
+
+    #[test]
+    fn a_higher_count_starts_a_job_unless_it_is_stopped() {
+        let change = JobChange::Count { group: "app".into(), from: 0, to: 3 };
+        for action in [JobAction::ScaledTo(groups(3)), JobAction::Changed(JobEdit::Scaled, Some(vec![change]))] {
+            assert!(starts_job("scaled_to_zero", &action, "unknown"), "{action:?}");
+            assert!(!starts_job("stopped", &action, "unknown"), "{action:?}");
+        }
+    }
+
+    #[test]
+    fn an_act_that_asks_for_no_allocation_starts_nothing() {
+        for action in [
+            JobAction::Registered(groups(0)),
+            JobAction::ScaledTo(groups(0)),
+            JobAction::Changed(JobEdit::Updated, None),
+            JobAction::Changed(JobEdit::Stopped, None),
+        ] {
+            assert!(!starts_job("scaled_to_zero", &action, "unknown"), "{action:?}");
+        }
+    }
 }
