@@ -459,7 +459,9 @@ CREATE VIEW v_negative AS
 -- Each time that a parent's counter went below zero, with one row for each child that the entry subtracted from it.
 -- status_before is NULL if the entry created the child, and status_after if it removed the child. counted_as is the
 -- status whose counter Nomad lowered. The child and the value are NULL if they are unknown. If entry is 'snapshot', the
--- count may have been negative before idx. until_idx is the first index at which the audit no longer found it negative.
+-- count may have been negative before idx. until_idx is the entry at which the count was zero or more again, or gone.
+-- After unknown counts, it is the first index at which that is known, and the recovery can have been earlier. It is NULL
+-- if no recovery is known, as when a reconcile or a restore replaced the count with an unknown one.
 WITH subtracted AS MATERIALIZED (
     -- If a finding was stored without its children, as before schema 16, they are taken from the moves of its entry.
     SELECT f.id, r.child, lower(f.counter) AS counted_as
@@ -471,7 +473,8 @@ WITH subtracted AS MATERIALIZED (
       FROM job_row WHERE job IN (SELECT child FROM subtracted)
 )
 SELECT f.namespace, f.parent, f.counter, f.value, f.idx, f.term, f.entry, s.child,
-       earlier.status AS status_before, later.status AS status_after, s.counted_as, f.until_idx
+       earlier.status AS status_before, later.status AS status_after, s.counted_as,
+       iif(f.until_entry = 'unknown', NULL, f.until_idx) AS until_idx
   FROM finding f
   LEFT JOIN subtracted s USING (id)
   LEFT JOIN status earlier ON earlier.namespace = f.namespace AND earlier.job = s.child
@@ -482,7 +485,8 @@ SELECT f.namespace, f.parent, f.counter, f.value, f.idx, f.term, f.entry, s.chil
 UNION ALL
 SELECT f.namespace, f.parent, f.counter, f.value, f.idx, f.term,
        coalesce((SELECT type FROM entry WHERE idx = f.idx), f.entry), json_extract(c.value, '$.job'),
-       json_extract(c.value, '$.status_before'), json_extract(c.value, '$.status_after'), lower(f.counter), f.until_idx
+       json_extract(c.value, '$.status_before'), json_extract(c.value, '$.status_after'), lower(f.counter),
+       iif(f.until_entry = 'unknown', NULL, f.until_idx)
   FROM finding f, json_each(f.children) c
  ORDER BY f.idx, f.namespace, f.parent, f.counter, s.child;
 

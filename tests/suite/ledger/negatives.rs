@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use raftscope::ledger::Ledger;
 use serde_json::Value;
 
 use super::file::released;
@@ -47,10 +48,11 @@ fn first_findings(audit: &Value) -> Vec<String> {
         findings::all(audit).iter().filter(|finding| finding["kind"] == "negative" && finding["parent"].is_string())
     {
         let counter = ["namespace", "parent", "counter"].map(|key| finding[key].clone());
-        let entry = ["index", "term", "value", "until"].map(|key| finding[key].clone());
+        let entry = ["index", "term", "value"].map(|key| finding[key].clone());
+        let recovery = if finding["until_entry"] == "unknown" { Value::Null } else { finding["until"].clone() };
         let child =
             ["job", "status_before", "status_after", "counted_as"].map(|key| finding["children"][0][key].clone());
-        let row = Value::from([&counter[..], &entry, &child].concat()).to_string();
+        let row = Value::from([&counter[..], &entry, &[recovery], &child].concat()).to_string();
         first.entry(Value::from(counter.to_vec()).to_string()).or_insert(row);
     }
     let mut rows: Vec<_> = first.into_values().collect();
@@ -117,6 +119,24 @@ fn an_unknown_count_is_no_recovery() {
     let (_dir, db) = ledger_of(&["newer-copy-first-loses-a-negative/older", "negative-ends-where-unknown/newer"]);
     let sql = "SELECT idx, until_idx FROM v_first_negative WHERE parent = 'ingest' AND counter = 'Running'";
     assert_eq!(query(&db, sql), "419|513\n");
+}
+
+#[test]
+fn an_end_with_an_unknown_result_is_no_recovery() {
+    for children in [None, Some(r#"[{"job":"etl/1"}]"#)] {
+        for (until_entry, expected) in [("unknown", None), ("snapshot", Some(9)), ("JobRegisterRequestType", Some(9))] {
+            let ledger = Ledger::temporary().unwrap();
+            let insert = "INSERT INTO finding (kind, severity, namespace, parent, counter, idx, term, until_idx, lasts,
+                                               until_entry, children)
+                          VALUES ('negative', 'error', 'default', 'etl', 'Running', 5, 1, 9, 0, ?, ?)";
+            ledger.connection().execute(insert, (until_entry, children)).unwrap();
+            for view in ["v_negative", "v_first_negative"] {
+                let sql = format!("SELECT until_idx FROM {view}");
+                let until: Option<i64> = ledger.connection().query_row(&sql, [], |row| row.get(0)).unwrap();
+                assert_eq!(until, expected, "{view}, {until_entry}, {children:?}");
+            }
+        }
+    }
 }
 
 #[test]
