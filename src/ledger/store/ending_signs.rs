@@ -39,7 +39,9 @@ static NO_PROBLEM_AFTER_GAP: LazyLock<String> = LazyLock::new(|| {
 /// alone starts only a job that is not stopped.
 static JOB_STARTED: LazyLock<String> = LazyLock::new(|| {
     let has_count = "EXISTS (SELECT 1 FROM json_each(facts, '$.details') WHERE value ->> '$.count' > 0)";
-    let changes_count = "EXISTS (SELECT 1 FROM json_each(facts, '$.details[1]') WHERE value ->> '$.count.to' > 0)";
+    // Some changes are plain strings, whose `value` is not JSON.
+    let changes_count =
+        "EXISTS (SELECT 1 FROM json_each(facts, '$.details[1]') WHERE facts ->> (fullkey || '.count.to') > 0)";
     let idle_reason = "SELECT facts ->> '$.idle.reason' FROM health
                         WHERE idx <= ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3
                         ORDER BY idx DESC, id DESC LIMIT 1";
@@ -176,7 +178,8 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::cluster::acts::{GroupCount, JobAction, JobChange, JobEdit};
+    use crate::cluster::acts::job_changes::JobChange;
+    use crate::cluster::acts::{GroupCount, JobAction, JobEdit};
     use crate::ledger::Ledger;
 
     /// The job is idle for this `reason` since entry 1, and entry 2 has the action and this outcome.
@@ -227,7 +230,7 @@ mod tests {
         for action in [
             JobAction::Registered(groups(0)),
             JobAction::ScaledTo(groups(0)),
-            JobAction::Changed(JobEdit::Updated, None),
+            JobAction::Changed(JobEdit::Updated, Some(vec![JobChange::Submitter])),
             JobAction::Changed(JobEdit::Stopped, None),
         ] {
             assert!(!starts_job("scaled_to_zero", &action, "unknown"), "{action:?}");
