@@ -105,7 +105,8 @@ impl Problem {
         }
     }
 
-    /// Returns the record, with any changes that a caller of the library has made to the public fields.
+    /// Returns the record, with a caller's changes to the fields that are copied below. Any other field, such as `stages`,
+    /// is rendered again from the record, and so is the `text` of a problem that has facts.
     pub(crate) fn into_record(self) -> ProblemRecord {
         let has_facts = self.record.links.facts.is_some();
         ProblemRecord {

@@ -70,7 +70,9 @@ impl From<StoredProblem> for ProblemRecord {
     fn from(stored: StoredProblem) -> Self {
         let mut links = stored.links;
         // Older releases stored the suggested command and the hints only as text.
-        links.clues.next.get_or_insert(NextCommand::Released(stored.next));
+        if !stored.next.is_empty() {
+            links.clues.next.get_or_insert(NextCommand::Released(stored.next));
+        }
         if links.hints.is_empty() {
             links.hints = stored.hints.into_iter().map(ProblemHint::plain).collect();
         }
@@ -117,7 +119,9 @@ impl ProblemRecord {
     /// Returns the JSON for a row of the table `problem`.
     pub(crate) fn as_row(&self) -> impl Serialize {
         // A problem that a ledger has closed without seeing its end keeps the words that it last had.
-        let was_closed_unseen = !self.links.is_in_past_tense && self.until.is_some_and(|until| until.or_earlier);
+        let was_closed_unseen = !self.links.is_in_past_tense
+            && self.until.is_some_and(|until| until.or_earlier)
+            && self.stage_facts().any(|stage| stage.until.is_none());
         let mut written = self.written();
         written.problem.add_words(self.open || was_closed_unseen);
         written

@@ -1,5 +1,7 @@
 //! Reads the problems in a ledger, as they were at any entry.
 
+use std::sync::Arc;
+
 use super::LedgerFile;
 use super::gaps::{OpenTimes, StateGaps};
 use crate::doctor::{Mark, Problem, ProblemRecord};
@@ -28,9 +30,7 @@ impl LedgerFile {
             }
             for mut problem in stored {
                 if problem.closed().is_none_or(|closed| closed > until) {
-                    problem.open = true;
-                    problem.until = None;
-                    problem.links.closed = None;
+                    reopen(&mut problem, until);
                     if has_revisions {
                         let Some(earlier) = store::problem_revision::described_at(conn, &problem, until)? else {
                             continue;
@@ -93,5 +93,17 @@ impl LedgerFile {
             }
             Ok(None)
         })
+    }
+}
+
+/// Takes back the end of a problem, and the end of each stage that lasted beyond the entry `until`.
+fn reopen(problem: &mut ProblemRecord, until: Index) {
+    problem.open = true;
+    problem.until = None;
+    problem.links.closed = None;
+    if let Some(facts) = &mut problem.links.facts {
+        for stage in &mut Arc::make_mut(facts).stages {
+            stage.until.take_if(|end| end.index > until);
+        }
     }
 }
