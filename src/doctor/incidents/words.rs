@@ -76,12 +76,26 @@ pub(in crate::doctor) struct IncidentWords {
     pub headline: String,
     /// For an incident of one object, this has only what the reason of its problem lacks.
     pub reason: Option<String>,
+    /// What the counts and times leave out.
+    pub caveat: Option<String>,
     /// True if the headline begins with the cause.
     pub names_cause: bool,
     /// True if the headline counts jobs, and gives neither their cause nor their place.
     pub only_counts_jobs: bool,
     /// What the headline adds to that of the problem which it quotes.
     pub harm_to_others: String,
+}
+
+impl IncidentWords {
+    /// Returns the reason and then the caveat, for an output that has no place for a note.
+    pub fn reason_with_caveat(&self) -> Option<String> {
+        let clauses: Vec<_> = self.reason.iter().chain(&self.caveat).cloned().collect();
+        joined(&clauses)
+    }
+}
+
+fn joined(clauses: &[String]) -> Option<String> {
+    (!clauses.is_empty()).then(|| clauses.join("; "))
 }
 
 /// The phrases that say what the objects of an incident have in common.
@@ -225,9 +239,9 @@ impl<'a> IncidentFacts<'a> {
         let example = with_error.iter().copied().min_by_key(|job| job.rank);
         let reason =
             if count_objects(&jobs) > harm::MAX_NAMED { harm::reason(&jobs, None, of_all, example) } else { None };
-        let clauses: Vec<_> =
-            reason.into_iter().chain(unexplained_failures(&jobs)).chain(self.uncounted_harm(cause)).collect();
-        brief.reason = (!clauses.is_empty()).then(|| clauses.join("; "));
+        let clauses: Vec<_> = reason.into_iter().chain(unexplained_failures(&jobs)).collect();
+        brief.reason = joined(&clauses);
+        brief.caveat = joined(&self.uncounted_harm(cause));
         let listed = if cause.operation.is_some() { &jobs } else { self.current };
         IncidentWords { text, names: harm::names(listed), ..brief }
     }

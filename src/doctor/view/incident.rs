@@ -53,6 +53,8 @@ pub struct IncidentView<'p> {
     pub reason: Option<String>,
     /// The reason without the name that the headline has already given.
     pub reason_below_headline: Option<String>,
+    /// What the counts and times leave out. `reason` ends with it, but `reason_below_headline` does not.
+    pub caveat: Option<&'p str>,
     /// The problem that the headline and the reason describe, if they describe one.
     pub lead: Option<&'p Problem>,
     pub period: Period,
@@ -117,6 +119,7 @@ impl<'p> Incident<'p> {
             headline: ViewHeadline::of_clause(self.brief.map_or(self.text, |brief| &brief.headline).to_owned()),
             reason: None,
             reason_below_headline: None,
+            caveat: None,
             lead: None,
             period,
             earlier_start: None,
@@ -184,11 +187,16 @@ impl<'p> Incident<'p> {
         if view.quoted_problem().is_some() {
             view.attributions.retain(|attribution| !attribution.is_unknown());
         }
-        if is_all_of_it && let Some(note) = self.brief.and_then(|brief| brief.reason.as_ref()) {
-            let start = view.reason.take().map_or(format!("{}:", first.object_name()), |reason| reason + ";");
-            view.reason = Some(format!("{start} {note}"));
-            let start = view.reason_below_headline.take().map(|reason| reason + "; ").unwrap_or_default();
-            view.reason_below_headline = Some(start + note);
+        if is_all_of_it && let Some(brief) = self.brief {
+            if let Some(note) = brief.reason_with_caveat() {
+                let start = view.reason.take().map_or(format!("{}:", first.object_name()), |reason| reason + ";");
+                view.reason = Some(format!("{start} {note}"));
+            }
+            if let Some(note) = &brief.reason {
+                let start = view.reason_below_headline.take().map(|reason| reason + "; ").unwrap_or_default();
+                view.reason_below_headline = Some(start + note);
+            }
+            view.caveat = brief.caveat.as_deref();
         }
         view
     }
@@ -221,7 +229,8 @@ impl<'p> Incident<'p> {
                 view.headline.harm += &brief.harm_to_others;
             }
             None if self.open == view.is_open => {
-                view.reason.clone_from(&brief.reason);
+                view.reason = brief.reason_with_caveat();
+                view.caveat = brief.caveat.as_deref();
                 view.reason_below_headline.clone_from(&brief.reason);
             }
             None => {}

@@ -52,6 +52,7 @@ impl IncidentCard<'_> {
             card.fact("Affects", first_of(view.names, MAX_NAMES));
         }
         card.fact("Reason", view.reason_below_headline.as_ref());
+        card.fact("Note", view.caveat);
         for fact in view.facts_in(self.report) {
             card.fact("Detail", fact);
         }
@@ -170,7 +171,9 @@ impl IncidentCard<'_> {
         if member.period != self.view.period {
             card.fact(period_label(member.period), self.period(member.period));
         }
-        card.fact("Reason", member.reason_below_headline.as_ref());
+        if member.reason_below_headline != self.view.reason_below_headline {
+            card.fact("Reason", member.reason_below_headline.as_ref());
+        }
         output::add_excerpts(&mut card, &problem.output, None);
         for attribution in &member.attributions {
             self.add_attribution(&mut card, attribution);
