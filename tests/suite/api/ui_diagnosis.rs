@@ -56,10 +56,18 @@ fn assert_same_incident(incident: &Value, card: &str) {
     let labels = ["Cause", "Suspect", "Exposed by", "Capacity", "Setting", "Errors", "History"];
     let printed = facts.iter().filter_map(|line| line.split_once(": ")).filter(|(label, _)| labels.contains(label));
     assert_eq!(printed.clone().count(), list(&incident["attributions"]).len(), "{incident}\n{card}");
-    for ((_, value), attribution) in printed.zip(list(&incident["attributions"])) {
+    for ((label, value), attribution) in printed.zip(list(&incident["attributions"])) {
         let at = attribution["at"]["text"].as_str().map(|at| format!(" ({at})")).unwrap_or_default();
         let without_stage = if value.starts_with('(') { value.split_once(") ").unwrap().1 } else { value };
         let sentence = format!("{}{at}", text(&attribution["sentence"]));
+        let start = match label {
+            "Cause" if sentence.starts_with("The cause") => "The cause",
+            // These two statements are whole sentences, which need no label.
+            "Cause" if sentence == "No common cause is known" => "No common cause",
+            "History" => "The",
+            label => label,
+        };
+        assert!(sentence.starts_with(start), "{sentence}\n{card}");
         assert!(sentence.to_lowercase().ends_with(&without_stage.to_lowercase()), "{sentence}\n{card}");
     }
 }

@@ -267,7 +267,9 @@ fn odd_names_lose_nothing_at_any_width() {
 #[ignore = "needs script from util-linux"]
 fn a_short_terminal_gets_the_whole_diagnosis() {
     let on_terminal_with = |rows| shown(80, rows, &[], &["doctor", "night-1/server.tar.gz"]);
-    assert_eq!(on_terminal_with(10), on_terminal_with(500));
+    let short = on_terminal_with(10);
+    assert!(short.lines().count() > 10 && short.contains('✗'), "{short}");
+    assert_eq!(short, on_terminal_with(500));
 }
 
 #[test]
