@@ -9,13 +9,14 @@ use crate::audit::finding::{Finding, FindingKind};
 use crate::audit::report::{AuditReport, AuditVerdict, FailOn};
 use crate::audit::words::verdict::ScopedVerdict;
 use crate::audit::words::{self, FaultWords};
+use crate::doctor::Problem;
 use crate::types::Index;
 
 /// The name of our fingerprint. Raise its number whenever the inputs of the hash change.
 const FINGERPRINT: &str = "raftscopeFault/v2";
 
 /// The rule that all faults share. Each kind of finding has its own rule.
-const WRONG_COUNT: &str = "wrong_count";
+const WRONG_COUNT: &str = Problem::WRONG_COUNT;
 
 /// One SARIF result: a fault, which is a wrong count, or a finding about anything else.
 struct Alert<'r> {

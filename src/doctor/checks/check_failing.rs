@@ -40,4 +40,8 @@ impl Check for CheckFailing {
     fn reason(&self, wording: Wording) -> Option<String> {
         Some(self.0.words(wording.tense))
     }
+
+    fn has_answer_in_reason(&self) -> bool {
+        !self.0.kind.is_about_job()
+    }
 }

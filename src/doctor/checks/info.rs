@@ -128,7 +128,8 @@ pub enum GateRole {
     Shortfall,
     /// The problem fails the deploy of a parent, unless the runs are those of an older version.
     FailedRuns,
-    /// The gate waits for the end of the problem if it is an error that began since the deploy.
+    /// The gate waits for the end of the problem if it is an error that began since the deploy. For a parent, it also
+    /// waits for warnings and older problems, apart from those that concern the runs of an older version.
     OnlyNewErrors,
     /// The check looks at no job, and the gate ignores the problems of other objects.
     NotAboutJobs,

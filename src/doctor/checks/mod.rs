@@ -134,8 +134,24 @@ trait Check {
     fn set_backlog(&mut self, _evals: usize) {}
 
     /// Returns the jobs that provide the broken object, such as a plugin. The answer about each of them has the problem.
+    /// `is_ended_warning` is true if the problem is only a warning and has ended, so that a check can leave it out there.
     fn providing_jobs(&self, _is_ended_warning: bool) -> &[JobKey] {
         &[]
+    }
+
+    /// Returns true if the reason says what to change. A check overrides this if that depends on its facts.
+    fn has_answer_in_reason(&self) -> bool {
+        Self::INFO.has_answer_in_reason
+    }
+
+    /// Returns true if the words say what the tasks are doing. A check overrides this if that depends on its facts.
+    fn describes_tasks(&self) -> bool {
+        Self::INFO.describes_tasks
+    }
+
+    /// Returns how a run ended, if the symptom is about runs. Problems are repeats only if they agree in this.
+    fn outcome_words(&self) -> Option<String> {
+        None
     }
 
     /// Completes the facts of a job's symptom that began at `since`, when the check no longer finds it.
@@ -333,6 +349,24 @@ macro_rules! checks {
                     $(Symptom::$check(facts) => facts.providing_jobs(is_ended_warning),)*
                     Symptom::Older(_) => &[],
                 }
+            }
+
+            pub fn has_answer_in_reason(&self) -> bool {
+                match self {
+                    $(Symptom::$check(facts) => facts.has_answer_in_reason(),)*
+                    Symptom::Older(_) => self.check().info().has_answer_in_reason,
+                }
+            }
+
+            pub fn describes_tasks(&self) -> bool {
+                match self {
+                    $(Symptom::$check(facts) => facts.describes_tasks(),)*
+                    Symptom::Older(_) => self.check().info().describes_tasks,
+                }
+            }
+
+            pub fn outcome_words(&self) -> Option<String> {
+                match self { $(Symptom::$check(facts) => facts.outcome_words(),)* Symptom::Older(_) => None }
             }
 
             pub fn note_end(&mut self, job: &JobKey, since: Mark, cluster: &ClusterView<'_>) {

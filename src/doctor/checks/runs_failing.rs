@@ -88,6 +88,10 @@ impl Check for RunsFailing {
         }
     }
 
+    fn outcome_words(&self) -> Option<String> {
+        Some(self.outcome.words())
+    }
+
     fn failure(&self) -> Option<&FailedTaskFacts> {
         let RunOutcome::Failed(failure) = &self.outcome else { return None };
         failure.as_ref()

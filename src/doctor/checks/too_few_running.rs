@@ -48,15 +48,6 @@ impl Symptom {
 }
 
 impl TooFewRunning {
-    /// Returns true if a system job is missing from a node that does not fit it.
-    pub fn is_kept_from_node(&self) -> bool {
-        matches!(self, TooFewRunning::NotPlaced { wait: PlacementWait::Node(_), .. })
-    }
-
-    pub fn is_waiting_to_start(&self) -> bool {
-        matches!(self, TooFewRunning::NotStarted { .. })
-    }
-
     /// Returns true if an allocation is not placed, and no node, evaluation or deployment holds it up.
     pub fn waits_for_nothing(&self) -> bool {
         matches!(self, TooFewRunning::NotPlaced { wait: PlacementWait::Nothing, .. })
@@ -135,6 +126,15 @@ impl Check for TooFewRunning {
             (None, Some(alloc)) => found(move || not_started(job, alloc, &starting, since)),
             (group, _) => found(move || not_placed(job, group, since)),
         }
+    }
+
+    /// If a system job is missing from a node that does not fit it, the reason says what the node lacks.
+    fn has_answer_in_reason(&self) -> bool {
+        matches!(self, TooFewRunning::NotPlaced { wait: PlacementWait::Node(_), .. })
+    }
+
+    fn describes_tasks(&self) -> bool {
+        matches!(self, TooFewRunning::NotStarted { .. })
     }
 
     fn words(&self, tense: Tense) -> String {

@@ -3,7 +3,6 @@
 use super::attribution::CauseAttribution;
 use super::incident::IncidentView;
 use super::report::DoctorReport;
-use crate::doctor::checks::Symptom;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::repair::{ProblemRepair, RepairBasis};
 
@@ -11,21 +10,14 @@ impl Problem {
     /// Returns true if the problem's reason says what to change, even if nobody is known to have caused it.
     fn has_answer_in_reason(&self) -> bool {
         let mut stages = self.record.links.facts.iter().flat_map(|facts| facts.described_stages());
-        stages.any(|stage| match &stage.symptom {
-            Symptom::CheckFailing(failing) => !failing.0.kind.is_about_job(),
-            Symptom::TooFewRunning(shortfall) => shortfall.is_kept_from_node(),
-            other => other.check().info().has_answer_in_reason,
-        })
+        stages.any(|stage| stage.symptom.has_answer_in_reason())
     }
 
     /// Returns true if the plain facts of the job's allocations would add nothing.
     pub(super) fn is_explained(&self) -> bool {
         let mut stages = self.record.links.facts.iter().flat_map(|facts| facts.described_stages());
         self.has_answer_in_reason()
-            || stages.any(|stage| match &stage.symptom {
-                Symptom::TooFewRunning(shortfall) => shortfall.is_waiting_to_start(),
-                other => other.failure().is_some() || other.check().info().describes_tasks,
-            })
+            || stages.any(|stage| stage.symptom.failure().is_some() || stage.symptom.describes_tasks())
             || self.cause.as_ref().is_some_and(|cause| cause.is_proven())
     }
 }

@@ -15,7 +15,6 @@ use crate::cluster::health::Mark;
 use crate::cluster::health::series::EventSeries;
 use crate::cluster::health::thresholds::SeriesLimits;
 use crate::cluster::words::{Tense, first_few, length_class};
-use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::problems::check::ProblemCheck;
 use crate::doctor::problems::ending::EndingKind;
@@ -109,9 +108,9 @@ fn error_of(problem: &Problem) -> Option<String> {
         return Some(error.pattern.clone());
     }
     let wording = Wording { tense: Tense::Past, audience: Audience::Program };
-    problem.record.stage_facts().find_map(|stage| match &stage.symptom {
-        Symptom::RunsFailing(runs) => Some(runs.outcome.words()),
-        other => Some(wording.failure(other.failure()?)),
+    problem.record.stage_facts().find_map(|stage| match stage.symptom.outcome_words() {
+        Some(outcome) => Some(outcome),
+        None => Some(wording.failure(stage.symptom.failure()?)),
     })
 }
 

@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! ✗ prod/mailer is down: 0 of 1 running
-//!     Since: 00:41:18 (2 min), entry 243
+//!     Since: 00:41:18, entry 243 (2 min)
 //!      Next: raftscope history job:prod/mailer
 //! ```
 //!
