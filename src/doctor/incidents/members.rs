@@ -194,7 +194,7 @@ impl<'p> IncidentMember<'p> {
     }
 
     pub fn is_of(&self, family: CheckFamily) -> bool {
-        self.check.is_some_and(|check| check.info().family == family)
+        self.problem.check.is_of(family)
     }
 
     pub fn error(&self) -> Option<&'p SharedError> {

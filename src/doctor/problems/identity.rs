@@ -84,7 +84,7 @@ impl ProblemRecord {
         let topic = match self.check.name() {
             _ if self.links.facts.is_some() => self.topic(),
             // Ledgers of schema 9 store no IDs, and their problems must keep those that were printed for them.
-            "crash_loop" => "task_failed",
+            _ if self.check == CheckId::CrashLoop => "task_failed",
             check => check,
         };
         short_hash(&[topic, &self.object_name(), &self.since.index.to_string()])
