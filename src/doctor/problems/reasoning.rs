@@ -77,7 +77,7 @@ impl JudgedCandidate {
     pub fn label(&self) -> &'static str {
         match self.outcome {
             CandidateOutcome::Proven => "Proven",
-            CandidateOutcome::Suspected => "Suspected",
+            CandidateOutcome::Suspected => "Suspect",
             CandidateOutcome::Outranked => "Less likely",
             CandidateOutcome::Cleared => "Cleared",
         }

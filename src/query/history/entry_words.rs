@@ -85,6 +85,6 @@ impl ChildMove<'_> {
     pub fn words(&self) -> String {
         let ChildMove { parent, child, from, to, after: Children { pending, running, dead } } = self;
         let from = if from.is_empty() { String::new() } else { format!(" from {from}") };
-        format!("{parent} now counts Pending {pending}, Running {running}, Dead {dead}: {child} went{from} to {to}")
+        format!("{parent} now has Pending {pending}, Running {running}, Dead {dead}: {child} went{from} to {to}")
     }
 }
