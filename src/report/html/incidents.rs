@@ -262,14 +262,16 @@ fn not_listed(count: usize, noun: &str) -> Markup {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::doctor::{Mark, ProblemObject, RepairKind};
+    use crate::doctor::checks::CheckId;
+    use crate::doctor::{Mark, ProblemObject, ProblemRecord, RepairKind};
     use crate::fsm::table::RowKey;
 
     #[test]
     fn a_repair_has_the_hints_of_its_own_problem() {
         let problem = |job: &str| {
-            let mut problem =
-                Problem::new("task_failed", ProblemObject::Job, &RowKey::new("default", job), Mark::default());
+            let job_key = RowKey::new("default", job);
+            let record = ProblemRecord::new(CheckId::TaskFailed, ProblemObject::Job, &job_key, Mark::default());
+            let mut problem = record.render(Mark::default());
             problem.hints = vec![format!("Look at {job} first.")];
             problem
         };
