@@ -16,7 +16,8 @@ use crate::support::cases::fixture;
 
 law!(check);
 
-const EXEMPT_COLUMNS: [&str; 2] = ["id", "found_idx"];
+/// These columns say how a row got into the ledger, such as from which file, and nothing about the cluster.
+const EXEMPT_COLUMNS: [&str; 3] = ["id", "found_idx", "path"];
 
 fn check(trial: &mut Trial<'_>) {
     if !trial.recording.has_entries {

@@ -28,8 +28,9 @@ impl Cluster for Story {
     fn problems(&self) -> Vec<Problem> {
         let output = self.answer_to(&["doctor", "--all", "--json"]);
         let report = output.json();
-        // Every deletion of a sticky claim has this doubt.
-        let is_quiet = output.stderr.lines().all(|line| line.contains("which claim on a sticky volume Nomad deleted"));
+        // Every deletion of a sticky claim has the first doubt, and a single unfinished snapshot has the second.
+        let doubts = ["which claim on a sticky volume Nomad deleted", ".tmp: there is no state.bin"];
+        let is_quiet = output.stderr.lines().all(|line| doubts.iter().any(|doubt| line.contains(doubt)));
         assert!(report["complete"] == true && is_quiet, "the log is not sound: {}", output.stderr);
         problems_in(&report)
     }

@@ -97,6 +97,6 @@ fn a_job_that_is_gone_after_a_gap_does_not_keep_its_last_health() {
     add(&ledger, &log, 34..=35, &[33]);
     assert_has(
         &ledger.answer(3, &["doctor", "etl/dispatch-1798805645-5f544627"]).stdout,
-        "etl/dispatch-1798805645-5f544627 was removed; the entry that did it is unknown.",
+        "etl/dispatch-1798805645-5f544627 was removed Detail: the entry that did it is unknown",
     );
 }

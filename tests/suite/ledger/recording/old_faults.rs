@@ -103,7 +103,7 @@ fn the_text_folds_repeated_negative_counts() {
     let ledger = TestLedger::new();
     let text = run_to(1, &["audit", "--all", &Story::Purged.write(20, &ledger)]).stdout;
     assert!(
-        text.contains("again:\n  etl: Pending went negative 19 more times, from entry 7 to entry 43.\n\n"),
+        text.contains("Again: Pending went negative 19 more times, from entry 7 to entry 43.\n"),
         "{text}"
     );
 }

@@ -35,7 +35,8 @@ fn a_harmless_count_stays_harmless_after_its_purge_has_expired() {
     let ledger = TestLedger::new();
     ledger.add(&[RULES, "--retention=150s", &TypedLog::new(entries.concat()).path]);
     let audit = ledger.answer(0, &["audit", "--until=8"]).stdout;
-    assert_has(&audit, "! cron: Dead is 0, should be at least 1 since 2026-01-01 00:05:00 UTC, entry 5");
+    assert_has(&audit, "! cron: Dead is 0, should be at least 1");
+    assert_has(&audit, "Since: 2026-01-01 00:05:00 UTC, entry 5");
     assert_has(&audit, "1 job is counted wrong now, which is harmless.");
 }
 

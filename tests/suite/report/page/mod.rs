@@ -137,7 +137,7 @@ pub fn log_sent_by(parent: &str, sender: &str) -> (TempDir, String) {
 fn the_name_of_a_token_is_never_a_command() {
     let (_dir, path) = log_sent_by("etl", "`nomad job stop -purge web`");
     let page = page(0, &path, &["--rules", "1.0.4"]);
-    assert!(page.contains("<code class=\"quoted\">nomad job stop"), "{page}");
+    assert!(page.contains("&quot;`nomad job stop -purge web`&quot;"), "{page}");
     assert!(!page.contains("<code>nomad job stop"), "{page}");
 }
 
