@@ -26,9 +26,11 @@ fn a_limit_keeps_the_totals_and_the_failure() {
     let log = fixture(ETL);
     let (_dir, file) = baseline_of(&["etl", &log]);
     let audit = |options: &[&str]| run_to(1, &[&["audit", "--baseline", &file, &log], options].concat());
-    let whole = audit(&[]).stdout;
+    // The legend follows the totals only if a table is shown.
+    let totals =
+        |options: &[&str]| audit(options).stdout.lines().last().unwrap().replace(" A * marks a wrong count.", "");
     for limit in ["0", "1"] {
-        assert_eq!(audit(&["--limit", limit]).stdout.lines().last(), whole.lines().last());
+        assert_eq!(totals(&["--limit", limit]), totals(&[]));
         assert!(audit(&["--limit", limit, "--format", "junit"]).stdout.contains("<failure message=\"tick"));
         let sarif = audit(&["--limit", limit, "--format", "sarif"]).json();
         assert_eq!(sarif["runs"][0]["results"][0]["baselineState"], "new");

@@ -102,10 +102,7 @@ fn many_causes_parents_and_healed_faults_cost_no_more_for_each_entry() {
 fn the_text_folds_repeated_negative_counts() {
     let ledger = TestLedger::new();
     let text = run_to(1, &["audit", "--all", &Story::Purged.write(20, &ledger)]).stdout;
-    assert!(
-        text.contains("Again: Pending went negative 19 more times, from entry 7 to entry 43.\n"),
-        "{text}"
-    );
+    assert!(text.contains("Again: Pending went negative 19 more times, from entry 7 to entry 43.\n"), "{text}");
 }
 
 #[test]
