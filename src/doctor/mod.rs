@@ -69,6 +69,8 @@ use crate::rows::Bodies;
 use crate::types::{Index, JobKey, Term};
 pub(crate) use advice::final_pass;
 pub use causes::cause::{CauseBasis, ProblemCause};
+#[cfg(test)]
+pub(crate) use checks::CheckId;
 pub(crate) use checks::EndingSign;
 pub use cluster::errors::ExternalSystem;
 use cluster::targets::{self, CheckTarget};

@@ -109,7 +109,7 @@ impl ReportFact {
 
     /// Words an ending without the moment of its act.
     pub fn of_ending_briefly(ending: EndingView<'_>) -> Self {
-        ReportFact::new("End", ending.short_sentence())
+        ReportFact::new("Outcome", ending.short_sentence())
     }
 
     pub fn of_repair(repair: &ProblemRepair) -> Self {
@@ -194,7 +194,7 @@ fn explanation(
     let mut facts: Vec<_> = reason.map(ReportFact::of_reason).into_iter().collect();
     let listed = attributions.iter().filter(|attribution| !is_omitted(attribution));
     facts.extend(listed.map(|attribution| ReportFact::of_attribution(attribution, clock)));
-    facts.extend(ending.map(|ending| ReportFact::new("End", ending.sentence(clock.today.time))));
+    facts.extend(ending.map(|ending| ReportFact::new("Outcome", ending.sentence(clock.today.time))));
     facts
 }
 

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use foldhash::HashMap;
 
+use super::Fault;
 use crate::entry::message_type::{number_of, numbers};
 use crate::fsm::id::Word;
 use crate::fsm::row::Children;
@@ -157,12 +158,16 @@ impl ParentSteps {
 
 /// The steps that were kept for the faults of an answer.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct FaultSteps(HashMap<JobKey, BTreeMap<Index, CountStep>>);
+pub(crate) struct FaultSteps {
+    steps: HashMap<JobKey, BTreeMap<Index, CountStep>>,
+    /// The faults that are older than the audited log, with all the findings that a ledger has of them.
+    completed: Vec<Fault>,
+}
 
 impl FaultSteps {
     /// Adds the steps of a parent, but replaces none whose counts are known.
     pub fn add(&mut self, parent: JobKey, steps: BTreeMap<Index, CountStep>) {
-        let known = self.0.entry(parent).or_default();
+        let known = self.steps.entry(parent).or_default();
         for (index, step) in steps {
             if known.get(&index).is_none_or(|known| known.counts.is_none() && step.counts.is_some()) {
                 known.insert(index, step);
@@ -172,14 +177,25 @@ impl FaultSteps {
 
     /// Adds the steps that other evidence has.
     pub fn extend(&mut self, others: FaultSteps) {
-        for (parent, steps) in others.0 {
+        for (parent, steps) in others.steps {
             self.add(parent, steps);
         }
+        self.completed.extend(others.completed);
+    }
+
+    pub fn add_completed(&mut self, faults: Vec<Fault>) {
+        self.completed.extend(faults);
+    }
+
+    /// Returns the fault with the findings from before its log, if a ledger has supplied any.
+    pub fn completed<'f>(&'f self, fault: &'f Fault) -> &'f Fault {
+        let is_same = |other: &&Fault| other.since.at.index == fault.since.at.index && other.key() == fault.key();
+        self.completed.iter().find(is_same).unwrap_or(fault)
     }
 
     pub fn of(&self, parent: &JobKey) -> &BTreeMap<Index, CountStep> {
         static NONE: BTreeMap<Index, CountStep> = BTreeMap::new();
-        self.0.get(parent).unwrap_or(&NONE)
+        self.steps.get(parent).unwrap_or(&NONE)
     }
 }
 

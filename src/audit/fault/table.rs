@@ -81,7 +81,7 @@ impl Fault {
     /// Returns true if the table of this fault needs an entry that is not among the steps.
     pub(crate) fn lacks_steps(&self, steps: &FaultSteps) -> bool {
         let steps = steps.of(&self.key());
-        self.key_entries().iter().any(|at| !steps.contains_key(&at.index))
+        self.key_entries().iter().any(|at| is_entry(at) && !steps.contains_key(&at.index))
     }
 
     fn second_guilty_entry(&self) -> Option<Index> {
@@ -110,10 +110,12 @@ impl Fault {
 impl<'f> FaultTable<'f> {
     /// Returns `None` if the fault has no table.
     pub fn of(fault: &'f Fault, steps: &BTreeMap<Index, CountStep>) -> Option<Self> {
-        let key_entries = fault.key_entries();
+        // A ledger can repeat the words about an entry that it has lost in a finding about a later state.
+        let is_known = |at: &&EntryRef| is_entry(at) || steps.get(&at.index).is_some_and(|step| step.is_change);
+        let key_entries: Vec<&EntryRef> = fault.key_entries().into_iter().filter(is_known).collect();
         let first = key_entries.iter().map(|at| at.index).min()?;
-        let marked = match fault.first_negatives_of_children().first() {
-            Some(negative) => Some(negative.at.index),
+        let marked = match fault.first_negatives_of_children().into_iter().map(|finding| &finding.at).find(is_known) {
+            Some(negative) => Some(negative.index),
             None => is_entry(&fault.since.at).then_some(fault.since.at.index),
         };
         let mut table = FaultTable { rows: Vec::new(), marked, omitted: None };

@@ -10,7 +10,7 @@ use super::rows::{self, EntryLine};
 use super::{list, repeated_negatives, wrong_counts};
 use crate::audit::answer::AuditAnswer;
 use crate::audit::fault::negative::{SubtractedChild, child_name};
-use crate::audit::fault::table::FaultTable;
+use crate::audit::fault::table::{FaultTable, is_entry};
 use crate::audit::fault::{Fault, FaultCause, first_negatives};
 use crate::audit::finding::Finding;
 use crate::cluster::words::times;
@@ -115,6 +115,8 @@ impl<'a> FaultDescriber<'a> {
         if like.is_none() {
             self.explained.push(fault);
         }
+        let headline = self.headline(fault);
+        let fault = self.answer.steps.completed(fault);
         let table = match detail {
             FaultDetail::Brief => None,
             FaultDetail::Usual | FaultDetail::All => FaultTable::of(fault, self.answer.steps.of(&fault.key())),
@@ -128,7 +130,7 @@ impl<'a> FaultDescriber<'a> {
             facts.add_repair();
         }
         let entries = table.as_ref().map(|table| rows::lines(fault, table)).unwrap_or_default();
-        FaultFacts { headline: self.headline(fault), entries, facts: facts.facts }
+        FaultFacts { headline, entries, facts: facts.facts }
     }
 }
 
@@ -221,12 +223,13 @@ impl FactList<'_> {
             return Some(format!("{}, since {}", finding.counter?, dated_count(&(&finding.at).into())));
         };
         let index = finding.at.index;
+        let has_counts = self.table.is_some_and(|table| table.has_counts_at(index));
+        let is_later = index > self.fault.since.at.index;
         let time = match finding.at.time {
-            Some(time) if index > self.fault.since.at.index => format!("{}, ", times::of_entry(time)),
+            Some(time) if is_later && (has_counts || is_entry(&finding.at)) => format!("{}, ", times::of_entry(time)),
             _ => String::new(),
         };
         let children = self.describer.answer.children.of(finding);
-        let has_counts = self.table.is_some_and(|table| table.has_counts_at(index));
         if !has_counts || children.is_empty() {
             return Some(format!("{time}{clause}"));
         }
@@ -248,9 +251,7 @@ impl FactList<'_> {
 
     fn add_bugs(&mut self) {
         for cause in &self.fault.causes {
-            if let Some(bug) = cause.first.rule.known_bug()
-                && self.like.is_none()
-            {
+            if let Some(bug) = cause.first.rule.known_bug() {
                 // A table has the election if it explains the fault.
                 match cause::election(cause, self.fault) {
                     Some(election) if self.table.is_none() => self.add(FactKind::Bug, format!("{bug}. {election}")),
@@ -276,7 +277,7 @@ impl FactList<'_> {
             self.add(FactKind::Repair, std::mem::take(&mut notes).join(" "));
         }
         if let Some(warning) = self.describer.answer.scoped_verdict().commit_warning(self.fault) {
-            notes.push(warning);
+            self.add_as(FactKind::Note, "Warning", warning);
         }
         if !notes.is_empty() {
             self.add(FactKind::Note, notes.join(" "));

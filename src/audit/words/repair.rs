@@ -51,8 +51,8 @@ impl RepairAdvice {
             notes.push("Without the upgrade, the next launch breaks the count again.".to_owned());
         } else if fault.causes.iter().any(|cause| cause.first.rule == Rule::ReconcileMergedNamespaces) {
             notes.push(
-                "It works now because no job with this ID has a pending or running child in another namespace. To \
-                 prevent it, do not use one job ID in two namespaces."
+                "This time the command works, because no job with this ID has a pending or running child in another \
+                 namespace. To prevent the fault, do not use one job ID in two namespaces."
                     .to_owned(),
             );
         }
@@ -131,7 +131,7 @@ pub(super) fn commit_warning(fault: &Fault) -> Option<String> {
     let needs_repair = fault.remedy.is_some() && !fault.is_harmless();
     (is_unsure && needs_repair).then(|| {
         format!(
-            "But first look at a newer copy of the log: entry {index} is near the end of this one, and if it was never \
+            "First look at a newer copy of the log: entry {index} is near the end of this one, and if it was never \
              committed, the cluster does not have this fault."
         )
     })

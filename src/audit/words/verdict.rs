@@ -26,11 +26,13 @@ pub struct VerdictContext {
     pub lists_all: bool,
     /// True if the caveats that seldom change the reader's next step are wanted.
     pub is_verbose: bool,
+    /// True if other problems are open, so that the answer gives no all-clear that a caveat would have to qualify.
+    pub has_other_problems: bool,
 }
 
 impl VerdictContext {
     /// For a format whose verdict is a field of its own, and so says everything.
-    const ALONE: VerdictContext = VerdictContext { lists_all: false, is_verbose: true };
+    const ALONE: VerdictContext = VerdictContext { lists_all: false, is_verbose: true, has_other_problems: false };
 }
 
 impl ScopedVerdict<'_> {
@@ -220,7 +222,7 @@ impl ScopedVerdict<'_> {
                 upgrade_advice(report).filter(|(fault, _)| !fault.wrong_now).map(|(_, advice)| advice),
                 Some(self.evidence()),
                 self.unreplayed_entries().map(|clause| format!("{clause}.")),
-                if context.is_verbose { self.queued() } else { self.queued_briefly() },
+                if context.is_verbose { self.queued() } else { self.queued_briefly(context) },
             ],
         };
         sentences.into_iter().flatten().collect::<Vec<_>>().join(" ")
@@ -313,11 +315,11 @@ impl ScopedVerdict<'_> {
     }
 
     /// Names a stale Queued, which is wrong for certain. Other counts of Queued only qualify an all-clear.
-    fn queued_briefly(&self) -> Option<String> {
+    fn queued_briefly(&self, context: VerdictContext) -> Option<String> {
         if let Some(stale) = self.stale_queued() {
             return Some(stale);
         }
-        let is_relevant = self.is_all_clear() && self.queued().is_some();
+        let is_relevant = self.is_all_clear() && !context.has_other_problems && self.queued().is_some();
         is_relevant.then(|| "Queued cannot be checked; -v lists it.".to_owned())
     }
 

@@ -62,6 +62,8 @@ pub fn outcome_predicate(outcome: &str, detail: Option<&str>) -> String {
         "empty" => "is empty",
         "undecodable" => "is undecodable",
         "unknown_type" => "was not applied",
+        // The replay has put an empty entry in place of one that `--skip` leaves out.
+        "raft" if detail.is_some() => "was not applied",
         "raft" => "is only for raft, and does not reach Nomad's state",
         _ => "has an unknown outcome",
     };

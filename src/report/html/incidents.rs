@@ -262,8 +262,7 @@ fn not_listed(count: usize, noun: &str) -> Markup {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::doctor::checks::CheckId;
-    use crate::doctor::{Mark, ProblemObject, ProblemRecord, RepairKind};
+    use crate::doctor::{CheckId, Mark, ProblemObject, ProblemRecord, RepairKind};
     use crate::fsm::table::RowKey;
 
     #[test]

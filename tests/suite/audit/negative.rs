@@ -44,7 +44,7 @@ fn every_output_names_the_child_and_both_statuses() {
     let log = fixture(ETL);
     let db = ledger_of(ETL, &dir);
     let outputs = [
-        run_to(1, &["audit", &log]).paragraphs(2),
+        run_to(1, &["audit", &log]).paragraphs(3),
         run_to(1, &["doctor", "etl", &log]).grep("c0c9ab41"),
         run_to(1, &["doctor", "etl", &db]).grep("c0c9ab41"),
         run_to(0, &["report", "--format", "markdown", &log]).grep("c0c9ab41"),
@@ -75,7 +75,7 @@ fn children_can_end_together_be_stopped_while_pending_or_be_purged() {
 fn a_ledger_keeps_the_children_and_the_senders_when_a_later_copy_lacks_their_entries() {
     let dir = tempdir().unwrap();
     let db = ledger_of(PARENTS, &dir);
-    snapshot!(run_to(1, &["audit", "--db", &db, "culled", &fixture(BACKUP)]).paragraphs(2));
+    snapshot!(run_to(1, &["audit", "--db", &db, "culled", &fixture(BACKUP)]).paragraphs(3));
     snapshot!(run_to(1, &["doctor", "culled", &db]));
 }
 

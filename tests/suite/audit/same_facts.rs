@@ -68,7 +68,7 @@ fn the_latest_older_copy_adds_its_findings_in_any_order() {
     fs::write(&oldest, run_to(0, &["logs", "--json", "--unsafe-show-secrets", "--until", "30", &older]).stdout)
         .unwrap();
     // The oldest copy ends before entry 31, so this answer cannot name the first negative count.
-    snapshot!(run_to(1, &["audit", "--db", &db, &newer, &oldest]).paragraphs(1));
+    snapshot!(run_to(1, &["audit", "--db", &db, &newer, &oldest]).paragraphs(3));
     assert_eq!(facts(&report(1, &["--db", &db, &newer, &oldest, &older])), facts(&report(1, &[&newer, &older])));
     assert!(first_negative(&db, "etl").starts_with("31|"));
 }

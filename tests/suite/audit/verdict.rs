@@ -118,7 +118,7 @@ fn a_baseline_accepts_its_counter_on_both_sides_of_zero_and_no_other() {
 
 #[test]
 fn the_log_in_use_wins_over_a_longer_one_of_another_cluster() {
-    snapshot!(run_line(0, "audit --quiet --exit-zero reports/older-cluster-called-newest/data.tar.xz").paragraphs(1));
+    snapshot!(run_line(0, "audit --quiet --exit-zero reports/older-cluster-called-newest/data.tar.xz").paragraphs(2));
 }
 
 #[test]

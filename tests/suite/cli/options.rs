@@ -177,7 +177,7 @@ fn doctor_says_when_and_by_whom_a_job_was_taken_down() {
 #[ignore = "runs in CI"]
 fn ended_and_open_problems_cannot_be_mistaken() {
     snapshot!(in_post_mortem("doctor --all billing-old acl.tar.xz"));
-    snapshot!(in_post_mortem("doctor --all cart acl-end.tar.xz").head(4));
+    snapshot!(in_post_mortem("doctor --all cart acl-end.tar.xz").head(5));
     // With open errors, the front page must not say that anything is right.
     snapshot!(in_post_mortem("acl.tar.xz"));
 }

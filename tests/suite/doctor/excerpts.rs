@@ -27,8 +27,7 @@ pub fn sentences(problem: &Value) -> String {
 /// headlines that begins a long answer is left out.
 #[track_caller]
 pub fn paragraphs_about(name: &str, text: &str) -> String {
-    let is_list =
-        |paragraph: &str| paragraph.lines().next().is_some_and(|line| line.ends_with(" incidents are listed:"));
+    let is_list = |paragraph: &str| paragraph.lines().next().is_some_and(|line| line.ends_with(" incidents:"));
     let paragraphs: Vec<_> =
         text.split("\n\n").filter(|paragraph| paragraph.contains(name) && !is_list(paragraph)).collect();
     assert!(!paragraphs.is_empty(), "{name} is not in\n{text}");

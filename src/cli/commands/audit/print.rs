@@ -49,8 +49,13 @@ impl AuditCommand {
                     cards.push(baseline::comparison(&faults, fail_on));
                 }
                 let explains_all = self.all || self.selection.name.is_some();
-                let options =
-                    TextOptions { fail_on, lists_all: self.all, explains_all, is_verbose: reporter.is_verbose() };
+                let options = TextOptions {
+                    fail_on,
+                    lists_all: self.all,
+                    explains_all,
+                    is_verbose: reporter.is_verbose(),
+                    has_other_problems: false,
+                };
                 cards.extend(text::report(answer, options));
                 output.cards(&cards)
             }

@@ -41,6 +41,8 @@ pub struct TextOptions {
     /// True if every fault is explained, as for a named job.
     pub explains_all: bool,
     pub is_verbose: bool,
+    /// True if the answer also lists open problems of the doctor.
+    pub has_other_problems: bool,
 }
 
 /// Collects the cards of one answer.
@@ -80,7 +82,10 @@ pub fn report(answer: &AuditAnswer, options: TextOptions) -> Vec<Card> {
 /// Returns the cards for the front page, where healed faults appear only in the totals. If `open_problems` is given, as
 /// in `2 errors`, the totals mention it so that they do not read as an all-clear.
 pub fn overview(answer: &AuditAnswer, open_problems: Option<&str>, is_verbose: bool) -> Vec<Card> {
-    let mut text = AuditCards::new(answer, TextOptions { is_verbose, ..TextOptions::default() });
+    let mut text = AuditCards::new(
+        answer,
+        TextOptions { is_verbose, has_other_problems: open_problems.is_some(), ..TextOptions::default() },
+    );
     let report = answer.report();
     text.add_faults(report.faults.iter().filter(|fault| fault.wrong_now));
     text.add_hint();
@@ -214,8 +219,8 @@ impl<'a> AuditCards<'a> {
     }
 
     fn details(&self) -> String {
-        let TextOptions { lists_all, is_verbose, .. } = self.options;
-        self.answer.scoped_verdict().details_in(VerdictContext { lists_all, is_verbose })
+        let TextOptions { lists_all, is_verbose, has_other_problems, .. } = self.options;
+        self.answer.scoped_verdict().details_in(VerdictContext { lists_all, is_verbose, has_other_problems })
     }
 
     /// Adds the legend alone, for an answer without totals.

@@ -84,7 +84,7 @@ impl KnownCounts {
         };
         format!(
             "the state after entry {} is missing, so only the reconstructed Children of parents are printed{omission}. \
-             For the rest, give a backup with --backup FILE (-v says more)",
+             For the rest, give an older backup with --backup FILE (-v says which)",
             self.index
         )
     }

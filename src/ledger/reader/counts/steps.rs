@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use rusqlite::{Connection, Result as Sqlite};
 
-use crate::audit::fault::Fault;
+use super::findings;
 use crate::audit::fault::steps::{ChildMoves, CountStep, FaultSteps, ParentSteps, StatusChange};
+use crate::audit::fault::{Fault, FaultEnd, job_of};
+use crate::audit::finding::Finding;
 use crate::fsm::row::Children;
 use crate::ledger::store::count_row::{CountRow, MovedChild};
 use crate::ledger::{Ledger, LedgerError, store};
@@ -13,10 +15,33 @@ use crate::replay::clock::EntryRef;
 use crate::types::{Index, JobKey};
 
 impl Ledger {
-    /// Returns the steps that the tables of these faults need, including those that earlier copies have recorded.
+    /// Returns the steps and the findings that earlier copies have recorded of these faults.
     pub(crate) fn fault_steps(&self, faults: &[&Fault], last: Index) -> Result<FaultSteps, LedgerError> {
-        read(&self.conn, faults.iter().copied(), last).map_err(|error| self.failed(error.into()))
+        read_with_findings(&self.conn, faults, last).map_err(|error| self.failed(error.into()))
     }
+}
+
+fn read_with_findings(conn: &Connection, faults: &[&Fault], last: Index) -> Sqlite<FaultSteps> {
+    if faults.is_empty() {
+        return Ok(FaultSteps::default());
+    }
+    let mut stored: HashMap<JobKey, Vec<Finding>> = HashMap::new();
+    for finding in findings::read(conn)? {
+        if let Some(job) = job_of(&finding) {
+            stored.entry(job).or_default().push(finding);
+        }
+    }
+    let mut completed = Vec::new();
+    for &fault in faults {
+        let end = fault.until.as_ref().map_or(last, FaultEnd::index);
+        let of_job = stored.get(&fault.key()).into_iter().flatten();
+        let findings: Vec<Finding> =
+            of_job.filter(|finding| (fault.since.at.index..=end).contains(&finding.at.index)).cloned().collect();
+        completed.push(if findings.is_empty() { fault.clone() } else { Fault { findings, ..fault.clone() } });
+    }
+    let mut steps = read(conn, &completed, last)?;
+    steps.add_completed(completed);
+    Ok(steps)
 }
 
 /// Returns the steps that the tables of these faults need, from the entries up to `last`.

@@ -161,7 +161,7 @@ fn list_of_headlines(views: &[IncidentView<'_>]) -> Card {
     if views.len() <= FEW_INCIDENTS {
         return Card::default();
     }
-    let mut card = Card::new(format!("{} incidents are listed:", views.len()));
+    let mut card = Card::new(format!("{} incidents:", views.len()));
     for view in views {
         card.member(headline(view));
     }
