@@ -262,7 +262,7 @@ fn not_listed(count: usize, noun: &str) -> Markup {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::doctor::{CheckId, Mark, ProblemObject, ProblemRecord, RepairKind};
+    use crate::doctor::{CheckId, Mark, ProblemHint, ProblemObject, ProblemRecord, RepairKind};
     use crate::fsm::table::RowKey;
 
     #[test]
@@ -271,7 +271,7 @@ mod tests {
             let job_key = RowKey::new("default", job);
             let record = ProblemRecord::new(CheckId::TaskFailed, ProblemObject::Job, &job_key, Mark::default());
             let mut problem = record.render(Mark::default());
-            problem.hints = vec![format!("Look at {job} first.")];
+            problem.record.links.hints = vec![ProblemHint::plain(format!("Look at {job} first."))];
             problem
         };
         let repair = ProblemRepair { kind: RepairKind::Revert, command: "nomad job revert cart 1".into(), note: None };
