@@ -117,7 +117,7 @@ pub(super) fn open_to_read(path: &Path) -> Result<Option<Connection>, LedgerProb
             store::schema::version(&connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?)?;
         }
         Some(error) if matches!(error.code, ErrorCode::ReadOnly | ErrorCode::CannotOpen) => {
-            conn = connect_immutable(path)?
+            conn = connect_immutable(path)?;
         }
         _ => {}
     }

@@ -189,7 +189,7 @@ impl PlacedAlloc for ListedRow<ListedAlloc> {
     }
 
     fn id_text(&self) -> String {
-        self.id.to_string()
+        self.id.clone()
     }
 }
 

@@ -54,7 +54,7 @@ pub enum Ending {
     /// A replay that lacks the symptom shows that the problem has ended.
     WithSymptom,
     /// A snapshot does not show the symptom, and the problem ends when its time is up.
-    WithTime,
+    AfterTimeout,
     /// A snapshot does not show the symptom. The problem ends with the first of these signs, or when its time is up.
     WithSigns(fn(UnseenSymptom<'_>) -> Vec<EndingSign>),
 }

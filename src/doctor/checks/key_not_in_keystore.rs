@@ -56,7 +56,7 @@ impl KeyNotInKeystore {
             }
         }
         (!needed.is_empty()).then(|| KeyNotInKeystore {
-            root_keys: NameList::of(needed.iter().map(|id| short(id))),
+            root_keys: NameList::of(needed.iter().map(short)),
             has_active_key,
             variables: NameList::of(variables),
             signed_allocs,

@@ -26,7 +26,7 @@ impl Check for NodeFlapping {
     const CONTINUITY: Continuity = Continuity {
         hiding_time: HidingTime::UpTo(NODE_FAILURES.longest_gap),
         end_in_gap: EndInGap::Within,
-        ending: Ending::WithTime,
+        ending: Ending::AfterTimeout,
         reload: None,
     };
 

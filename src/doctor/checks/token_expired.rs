@@ -15,7 +15,7 @@ impl Check for TokenExpired {
     const CONTINUITY: Continuity = Continuity {
         hiding_time: HidingTime::Unknown,
         end_in_gap: EndInGap::Within,
-        ending: Ending::WithTime,
+        ending: Ending::AfterTimeout,
         reload: None,
     };
 

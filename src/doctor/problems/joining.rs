@@ -31,7 +31,7 @@ impl ProblemRecord {
         }
         match check.continuity().ending {
             Ending::WithSymptom => vec![AnyState],
-            Ending::WithTime => Vec::new(),
+            Ending::AfterTimeout => Vec::new(),
             Ending::WithSigns(signs) => {
                 signs(UnseenSymptom { symptom: self.stage_facts().next().map(|stage| &stage.symptom), forgotten })
             }

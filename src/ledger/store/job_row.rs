@@ -38,7 +38,7 @@ pub(crate) struct JobValues {
 
 impl JobValues {
     pub fn of(job: &Job, summary: Option<&Summary>) -> Self {
-        let mut groups = summary.map(|summary| summary.groups.to_vec());
+        let mut groups = summary.map(|summary| summary.groups.clone());
         if let Some(groups) = &mut groups {
             groups.sort_by(|(a, _), (b, _)| a.cmp(b));
         }

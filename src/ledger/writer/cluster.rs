@@ -139,7 +139,7 @@ impl ClusterProof {
                     store::meta::put(conn, MetaKey::ClusterId, id)?;
                 }
                 Some(_) if !store::meta::knows_cluster_id(conn, id)? => {
-                    store::meta::put_earlier_cluster_id(conn, id, *last)?
+                    store::meta::put_earlier_cluster_id(conn, id, *last)?;
                 }
                 Some(_) => {}
             }

@@ -91,13 +91,13 @@ fn the_zone_applies_to_input_and_tables_but_not_to_json() {
 #[ignore = "slow"]
 fn an_offset_counts_east_and_is_its_own_label() {
     for (zone, shown) in [
-        ("UTC+1", "19:22:54 +01,"),
-        ("gmt+1", "19:22:54 +01,"),
-        ("+1", "19:22:54 +01,"),
-        ("UTC-05:30", "12:52:54 -05:30,"),
-        ("GMT+0545", "00:07:54 +05:45,"),
-        ("UTC+0", "18:22:54 UTC,"),
-        ("UTC1", "17:22:54 -01,"),
+        ("UTC+1", "19:22:54 +01\n"),
+        ("gmt+1", "19:22:54 +01\n"),
+        ("+1", "19:22:54 +01\n"),
+        ("UTC-05:30", "12:52:54 -05:30\n"),
+        ("GMT+0545", "00:07:54 +05:45\n"),
+        ("UTC+0", "18:22:54 UTC\n"),
+        ("UTC1", "17:22:54 -01\n"),
     ] {
         has(&in_post_mortem(&format!("why 346 --tz {zone} acl.tar.xz")).stdout, shown);
     }
@@ -108,8 +108,8 @@ fn an_offset_counts_east_and_is_its_own_label() {
         assert_eq!(at(options), in_utc, "{options}");
     }
     for (variables, shown) in [
-        ([("RAFTSCOPE_TZ", "UTC+1"), ("TZ", "UTC")], "19:22:54 +01,"),
-        ([("RAFTSCOPE_TZ", "local"), ("TZ", "UTC+1")], "17:22:54 -01,"),
+        ([("RAFTSCOPE_TZ", "UTC+1"), ("TZ", "UTC")], "19:22:54 +01\n"),
+        ([("RAFTSCOPE_TZ", "local"), ("TZ", "UTC+1")], "17:22:54 -01\n"),
     ] {
         let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_raftscope"));
         let output = command.envs(variables).args(["why", "346", &format!("{FOLDER}/acl.tar.xz")]).output();

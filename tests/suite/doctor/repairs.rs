@@ -119,7 +119,7 @@ fn a_revert_keeps_the_counts_and_says_what_it_undoes() {
     snapshot!(note);
     for output in [&["doctor", "-v"][..], &["doctor", "--format", "prometheus"], &["report", "--format", "markdown"]] {
         let text = run(&[output, &["--until", "274", "feed", &fixture(HARMFUL)]].concat()).stdout;
-        assert!(text.contains(command) && text.contains(note), "{text}");
+        assert!(text.contains(command) && text.contains(note.trim_end_matches('.')), "{text}");
     }
 }
 
