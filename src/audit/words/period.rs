@@ -52,7 +52,7 @@ pub(crate) fn since(fault: &Fault) -> Prose {
     Prose::from(preposition).then(period(fault))
 }
 
-/// Returns the words of [`FaultWords::since`] without their preposition, for a column whose heading replaces it.
+/// Returns the words of [`since`] without their preposition, for a column whose heading replaces it.
 pub(crate) fn period(fault: &Fault) -> Prose {
     let mut words = period_without_negatives(fault);
     for finding in fault.later_negatives() {
