@@ -39,7 +39,7 @@ pub fn candidates(
 fn in_order_of_cause(mut act: KnownAct, ended: EndedProblem<'_>) -> KnownAct {
     let blamed: Vec<_> = ended.problem.cause.iter().flat_map(|cause| cause.job_changes()).map(field_of).collect();
     if let ActChange::Updated { changes, .. } = &mut Arc::make_mut(&mut act.what).change {
-        // The key is the position of the field among the blamed ones, or their number if it is none of them.
+        // The blamed fields come first, in their order, and all other fields follow.
         changes.sort_by_cached_key(|change| blamed.iter().take_while(|field| **field != field_of(change)).count());
     }
     act

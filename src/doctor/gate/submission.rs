@@ -29,7 +29,7 @@ pub(crate) struct JobSubmission {
 }
 
 impl DeployMoment {
-    /// Returns the last submission. An automatic rollback is none, so after one this returns the version that failed.
+    /// Returns the last submission. An automatic rollback does not count, so this can be a version that has failed.
     pub(super) fn newest_submission(&self) -> JobSubmission {
         let requested = self.requests.iter().map(|request| request.index).max().unwrap_or_default();
         let is_submitted =

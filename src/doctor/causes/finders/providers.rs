@@ -25,7 +25,7 @@ use crate::doctor::cluster::nodes;
 use crate::doctor::cluster::view::ClusterView;
 use crate::types::JobKey;
 
-/// The search follows at most this many jobs of which each needs the next. That bounds the depth of the recursion.
+/// The search follows a chain of dependent jobs for at most this many steps, which bounds its recursion.
 const LONGEST_CHAIN: usize = 12;
 
 /// The search for the cause of one symptom. It explains each provider once, however many paths lead there.

@@ -165,7 +165,7 @@ impl RequirementChange<'_, '_> {
         (old.max(1)..new).contains(&self.job.counts(&self.group.name).placed())
     }
 
-    /// Returns the evidence that follows from the nodes which the version has excluded, or `None` if there is none.
+    /// Returns any evidence that the version caused the problem by excluding nodes.
     fn exclusion(&self) -> Option<CauseEvidence> {
         let [before, after] = self.version.needs_before_and_after()?;
         let after = after.group(&self.group.name)?;

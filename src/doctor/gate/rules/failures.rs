@@ -18,7 +18,7 @@ impl DeployView<'_> {
         if moment.job_created != self.deploy.job_created {
             return Some(GateFailure::Replaced);
         }
-        // A cancelled deployment is no failure. A stop or a newer version has cancelled it, and those decide.
+        // A cancelled deployment has not failed. The stop or the newer version that cancelled it decides the verdict.
         let failed = moment.deployments.iter().filter(|deployment| {
             deployment.changed >= self.deploy.index
                 && self.is_judged(deployment.version)
