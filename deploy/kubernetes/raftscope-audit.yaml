@@ -47,7 +47,7 @@ spec:
               type: RuntimeDefault
           containers:
             - name: audit
-              image: raftscope:0.10.0
+              image: raftscope:0.11.0
               args: ["audit", "--quiet", "--allow-incomplete", "/data/server/raft"]
               securityContext:
                 allowPrivilegeEscalation: false

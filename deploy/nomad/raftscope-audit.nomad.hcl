@@ -16,7 +16,7 @@
 variable "image" {
   type        = string
   description = "The image that deploy/Containerfile makes, in a registry that the clients reach."
-  default     = "raftscope:0.10.0"
+  default     = "raftscope:0.11.0"
 }
 
 variable "namespace" {

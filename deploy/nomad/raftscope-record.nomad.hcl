@@ -19,7 +19,7 @@
 variable "image" {
   type        = string
   description = "The image built from deploy/Containerfile."
-  default     = "raftscope:0.10.0"
+  default     = "raftscope:0.11.0"
 }
 
 variable "hide_from" {
