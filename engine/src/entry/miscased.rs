@@ -118,13 +118,12 @@ fn search_row_field(
     shape: &StructShape,
     miscased: &mut Vec<MiscasedKey>,
 ) -> Result<()> {
-    let Some(field) = shape.fields.iter().find(|field| field.name.as_bytes().eq_ignore_ascii_case(key)) else {
-        return reader.skip();
-    };
-    if field.name.as_bytes() == key {
+    if let Some(field) = shape.field(key) {
         return search(reader, Description::Shape(&field.kind), miscased);
     }
-    miscased.push(MiscasedKey { written: String::from_utf8_lossy(key).into(), known: field.name });
+    if let Some(field) = shape.fields.iter().find(|field| field.name.as_bytes().eq_ignore_ascii_case(key)) {
+        miscased.push(MiscasedKey { written: String::from_utf8_lossy(key).into(), known: field.name });
+    }
     reader.skip()
 }
 

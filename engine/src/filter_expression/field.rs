@@ -34,7 +34,7 @@ impl<'v> FilterField<'v> {
             FieldKind::Nullable(target) => return FilterField { kind: target, ..self }.child(part),
             FieldKind::Struct(position) => {
                 let shape = shapes::at(*position)?;
-                &shape.fields.get(shape.position(part.as_bytes())?)?.kind
+                &shape.field(part.as_bytes())?.kind
             }
             _ => self.element_kind()?,
         };

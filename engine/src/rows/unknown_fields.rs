@@ -16,7 +16,7 @@ impl Row {
 }
 
 fn kind_of<'s>(shape: &'s StructShape, field: &str) -> Option<&'s FieldKind> {
-    Some(&shape.fields.get(shape.position(field.as_bytes())?)?.kind)
+    Some(&shape.field(field.as_bytes())?.kind)
 }
 
 fn collect<'r>(row: &'r Row, kind: &FieldKind, unknown: &mut Vec<(&'r str, &'r Row)>) {

@@ -55,6 +55,10 @@ impl StructShape {
         let is_same = name.len() <= FieldKey::EXACT_LENGTH || self.fields.get(position)?.name.as_bytes() == name;
         is_same.then_some(position)
     }
+
+    pub fn field(&self, name: &[u8]) -> Option<&StructField> {
+        self.fields.get(self.position(name)?)
+    }
 }
 
 /// The length and both ends of a field's name, which compare and hash much faster than its bytes.

@@ -10,6 +10,7 @@ use std::fmt;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use jiff::SignedDuration;
+use serde::Deserialize;
 use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 
 use crate::evidence::time::GoTime;
@@ -48,7 +49,7 @@ impl<'k> Expected<'k> {
             Expected::Known(FieldKind::Any) => return self,
             Expected::Known(FieldKind::Map(inner)) => return Expected::of(inner),
             Expected::Known(FieldKind::Struct(position)) => {
-                shapes::at(*position).and_then(|shape| shape.fields.get(shape.position(key.as_bytes())?))
+                shapes::at(*position).and_then(|shape| shape.field(key.as_bytes()))
             }
             _ => None,
         };
@@ -73,6 +74,11 @@ pub(crate) fn encode_row<'de, D: Deserializer<'de>>(row: D, shape: &str, out: &m
     let expected = if kind == FieldKind::Any { Expected::Unknown } else { Expected::Known(&kind) };
     Encoder { out, expected }.deserialize(row)
 }
+
+/// The key of a JSON object. Unlike a bare `Cow`, it borrows from the text unless the key has an escape.
+#[derive(Deserialize)]
+#[serde(transparent)]
+struct Key<'a>(#[serde(borrow)] Cow<'a, str>);
 
 struct Encoder<'o, 'k> {
     out: &'o mut Vec<u8>,
@@ -208,7 +214,7 @@ impl<'de> Visitor<'de> for Encoder<'_, '_> {
     fn visit_map<A: MapAccess<'de>>(self, mut pairs: A) -> Result<(), A::Error> {
         let header_end = begin_container(0xdf, self.out);
         let mut count = 0;
-        while let Some(key) = pairs.next_key::<Cow<'_, str>>()? {
+        while let Some(Key(key)) = pairs.next_key()? {
             if matches!(self.expected, Expected::BatchJobs) {
                 job_key(&key, self.out);
             } else {
