@@ -174,8 +174,8 @@ fn repeats_headline(attribution: &CauseAttribution<'_>, view: &IncidentView<'_>)
     let Some(cause) = attribution.act() else { return false };
     cause.is_proven()
         && view.cause_in_headline.is_some()
+        && !view.is_earlier_part
         && cause.shown_at() == view.period.since
-        && view.headline.subject.starts_with(&cause.text)
 }
 
 /// Returns the facts about how one problem of an incident began and ended. They do not include any advice.

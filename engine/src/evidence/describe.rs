@@ -28,24 +28,17 @@ const TOKEN_REFUSALS: &[&str] = &["Permission denied", "ACL token not found", "A
 const TOKEN_HINT: &str = "; to take a backup, NOMAD_TOKEN must be a management token or, since Nomad 1.11.3, have the \
                           operator capability `snapshot-save`";
 
-const NO_LOG: &str = "no raft log in this";
-
 pub(super) fn no_log_in(dir: &Dir) -> String {
-    format!("{NO_LOG} {}; {ADVICE}", noun(dir))
+    format!("no raft log in this {}; {ADVICE}", noun(dir))
 }
 
 /// Works like [`no_log_in`], for a folder with an archive that has no log either.
 pub(super) fn no_log_in_either(dir: &Dir, archive: &str) -> String {
-    format!("{NO_LOG} {}, nor in {archive}; {ADVICE}", noun(dir))
+    format!("no raft log in this {}, nor in {archive}; {ADVICE}", noun(dir))
 }
 
 fn noun(dir: &Dir) -> &'static str {
     if matches!(dir, Dir::Disk(_)) { "directory" } else { "archive" }
-}
-
-/// Returns true if the detail of an error comes from [`no_log_in`].
-pub(super) fn says_no_log(detail: &str) -> bool {
-    detail.starts_with(NO_LOG)
 }
 
 /// Says what the file that begins with `head` is, and what to give instead. `len` is `None` for a stream.

@@ -12,7 +12,7 @@
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 
-use super::describe::{no_log_in, no_log_in_either, says_no_log};
+use super::describe::{no_log_in, no_log_in_either};
 use super::json::TypeNumber;
 use super::listed::bundle;
 use super::locate::{LocateFailure, LocateResult, Located};
@@ -24,6 +24,7 @@ use super::store::Store;
 use super::{clusters, log_or_state};
 
 /// The detail of an error begins with this text if the search found evidence, but did not see the whole folder.
+/// [`EvidenceError`] is a released exhaustive type, so it cannot get a variant or a field for this fact.
 const CUT_SHORT: &str = "the search stopped after";
 
 impl EvidenceError {
@@ -54,8 +55,8 @@ pub fn logs_in(folder: &Path, numbers: TypeNumber) -> Result<Vec<PathBuf>, Evide
     let root = Dir::Disk(folder.to_path_buf());
     let mut folder = Folder::search(&root, 0, numbers, Vec::new());
     folder.require_whole_search()?;
-    if let Some(damage) = folder.findings.refusal.take_if(|error| is_damage(error)) {
-        return Err(damage);
+    if let Some(damage) = folder.findings.refusal.take_if(|failure| is_damage(failure)) {
+        return Err(damage.error);
     }
     let FileContents { logs, rejected, unopened: mut paths, .. } = folder.open_all_logs();
     paths.extend(logs.into_iter().map(|log| log.path));
@@ -64,8 +65,8 @@ pub fn logs_in(folder: &Path, numbers: TypeNumber) -> Result<Vec<PathBuf>, Evide
     Ok(paths)
 }
 
-fn is_damage(error: &EvidenceError) -> bool {
-    matches!(error, EvidenceError::Unreadable { .. } | EvidenceError::Io { .. })
+fn is_damage(failure: &LocateFailure) -> bool {
+    matches!(failure.error, EvidenceError::Unreadable { .. } | EvidenceError::Io { .. })
 }
 
 impl Opened {
@@ -111,7 +112,7 @@ impl<'r> Folder<'r> {
     }
 
     /// Fails if the search was cut short, because the evidence that the user means may be in the rest of the folder.
-    fn require_whole_search(&mut self) -> Result<(), EvidenceError> {
+    fn require_whole_search(&mut self) -> Result<(), LocateFailure> {
         let Some(limit) = self.findings.reached_limit else { return Ok(()) };
         let (archives, files): (Vec<_>, Vec<_>) =
             self.findings.take_candidates().into_iter().partition(|candidate| candidate.kind == FileKind::Archive);
@@ -164,7 +165,7 @@ impl<'r> Folder<'r> {
         let has_damaged_store = self.findings.refusal.as_ref().is_some_and(is_damage);
         if !has_damaged_store && let Some(Opened { mut located, .. }) = self.choose_file()? {
             if let Some(refusal) = &self.findings.refusal {
-                located.remarks.notes.push(format!("ignoring {refusal}"));
+                located.remarks.notes.push(format!("ignoring {}", refusal.error));
             }
             if let Some(closed) = &self.findings.closed {
                 located.remarks.notes.push(format!("ignoring {closed}: {PERMISSION_DENIED}"));
@@ -262,7 +263,7 @@ impl<'r> Folder<'r> {
         let mut archives = self.open_kind(candidates, FileKind::Archive);
         if !archives.unopened.is_empty() {
             let detail = format!("{}, or one of its archives: {}", no_log_in(self.root), list(&archives.unopened));
-            return Err(self.refuse(detail).into());
+            return Err(self.refuse_without_log(detail));
         }
         let (what, best) =
             if archives.logs.is_empty() { ("states", &mut archives.states) } else { ("logs", &mut archives.logs) };
@@ -278,7 +279,7 @@ impl<'r> Folder<'r> {
             if may_hold_log || self.findings.file_count == 1 {
                 return Err(failure);
             }
-            self.findings.refusal.get_or_insert(failure.error);
+            self.findings.refusal.get_or_insert(failure);
         }
         Ok(None)
     }
@@ -327,7 +328,7 @@ impl<'r> Folder<'r> {
         match self.findings.bundles.as_slice() {
             [] => match self.rejection.take() {
                 Some(failure) => Err(failure),
-                None => Err(self.nothing_found(self.depth_warning()).into()),
+                None => Err(self.nothing_found(self.depth_warning())),
             },
             [only] => {
                 let mut remarks = self.opener.remarks();
@@ -344,26 +345,36 @@ impl<'r> Folder<'r> {
     }
 
     /// Returns the error for a search that found no evidence. `limit` says which limit of the search it reached.
-    fn nothing_found(&self, limit: Option<String>) -> EvidenceError {
+    fn nothing_found(&self, limit: Option<String>) -> LocateFailure {
         let limits = self.opener.doubts.iter().cloned().chain(limit).collect::<Vec<_>>().join("; ");
-        self.refuse(match (&self.findings.closed, &self.findings.refusal) {
-            (Some(closed), _) if *closed == self.root.shown() => PERMISSION_DENIED.into(),
-            (Some(closed), _) => format!("no raft log in what may be read here; {closed}: {PERMISSION_DENIED}"),
-            (None, None) if !limits.is_empty() => format!("the part that was read has no raft log; {limits}"),
-            (None, Some(EvidenceError::NotEvidence { path, detail })) if says_no_log(detail) => {
+        if let Some(closed) = &self.findings.closed {
+            if *closed == self.root.shown() {
+                return self.refuse(PERMISSION_DENIED.into());
+            }
+            return self.refuse(format!("no raft log in what may be read here; {closed}: {PERMISSION_DENIED}"));
+        }
+        if self.findings.refusal.is_none() && !limits.is_empty() {
+            return self.refuse(format!("the part that was read has no raft log; {limits}"));
+        }
+        self.refuse_without_log(match &self.findings.refusal {
+            Some(LocateFailure { error: EvidenceError::NotEvidence { path, .. }, has_no_log: true, .. }) => {
                 no_log_in_either(self.root, path)
             }
-            (None, Some(refusal)) => format!("{} ({refusal})", no_log_in(self.root)),
-            (None, None) => no_log_in(self.root),
+            Some(refusal) => format!("{} ({})", no_log_in(self.root), refusal.error),
+            None => no_log_in(self.root),
         })
     }
 
     fn refuse_several(&self, what: &str, paths: impl Iterator<Item = PathBuf>) -> LocateFailure {
-        self.refuse(format!("it holds several {what}; give one of {}", list(&paths.collect::<Vec<_>>()))).into()
+        self.refuse(format!("it holds several {what}; give one of {}", list(&paths.collect::<Vec<_>>())))
     }
 
-    fn refuse(&self, detail: String) -> EvidenceError {
-        EvidenceError::NotEvidence { path: self.root.shown(), detail }
+    fn refuse_without_log(&self, detail: String) -> LocateFailure {
+        LocateFailure { has_no_log: true, ..self.refuse(detail) }
+    }
+
+    fn refuse(&self, detail: String) -> LocateFailure {
+        EvidenceError::NotEvidence { path: self.root.shown(), detail }.into()
     }
 }
 

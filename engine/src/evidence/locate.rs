@@ -153,13 +153,19 @@ pub struct LocateFailure {
     pub error: EvidenceError,
     /// The file from which `--salvage` may still recover entries.
     pub file: Option<File>,
+    /// True if the error says that a folder or an archive has no log.
+    pub(super) has_no_log: bool,
 }
 
 impl LocateFailure {
     /// Puts the damage of the archive at `path` first, because a new copy helps more than salvaging this one.
     fn in_cut_file(self, path: &str) -> Self {
         let detail = format!("the file is cut off or damaged, so copy it again ({})", self.error);
-        LocateFailure { error: EvidenceError::Unreadable { path: path.into(), detail }, ..self }
+        LocateFailure {
+            error: EvidenceError::Unreadable { path: path.into(), detail },
+            file: self.file,
+            has_no_log: false,
+        }
     }
 }
 
@@ -167,7 +173,7 @@ pub type LocateResult = Result<Located, LocateFailure>;
 
 impl From<EvidenceError> for LocateFailure {
     fn from(error: EvidenceError) -> Self {
-        LocateFailure { error, file: None }
+        LocateFailure { error, file: None, has_no_log: false }
     }
 }
 
@@ -228,7 +234,7 @@ pub(super) fn in_file(
         return in_packed_file(&file, packing, beside, layer, numbers, remarks);
     }
     if is_bolt(&file) {
-        let store = open_raft_db(file.clone()).map_err(|error| LocateFailure { error, file: Some(file) })?;
+        let store = open_raft_db(file.clone()).map_err(|error| LocateFailure { file: Some(file), ..error.into() })?;
         return Ok(named_store(store, beside, remarks));
     }
     if stream::looks_like(&head) {
@@ -248,7 +254,7 @@ pub(super) fn in_file(
         return Ok(Located::new(Store::Json(log), Vec::new(), remarks));
     }
     let error = EvidenceError::NotEvidence { path, detail: describe(&head, Some(file.len())) };
-    Err(LocateFailure { error, file: Some(file) })
+    Err(LocateFailure { file: Some(file), ..error.into() })
 }
 
 /// Unpacks one layer of a compressed file or an archive, and finds the evidence in it.
@@ -307,6 +313,7 @@ pub fn in_dir(dir: &Dir, layer: usize, numbers: TypeNumber, mut remarks: Remarks
             let stores = stores.map_err(|error| LocateFailure {
                 error: with_snapshots(error, &raft, &snapshots),
                 file: raft.file(RAFT_DB).and_then(|file| file.open().ok()),
+                has_no_log: false,
             })?;
             let mut located = Located::new(stores, snapshots, remarks).in_raft_dir(&raft);
             log_or_state::warn_of_backup(&mut located, dir);

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use super::bolt::meta;
 use super::clusters::{self, ClusterCopy};
-use super::describe::{first_paths, says_no_log};
+use super::describe::first_paths;
 use super::file::File;
 use super::json::TypeNumber;
 use super::listed::print;
@@ -184,7 +184,7 @@ impl FileOpener {
                 }
                 Err(failure) => {
                     let may_hold_log = match &failure.error {
-                        EvidenceError::NotEvidence { detail, .. } => kind == FileKind::Archive && !says_no_log(detail),
+                        EvidenceError::NotEvidence { .. } => kind == FileKind::Archive && !failure.has_no_log,
                         // The reader of JSON fails like this if the file has the keys of entries, but not one entry.
                         EvidenceError::Io { source, .. } if kind == FileKind::JsonLog => {
                             source.kind() != ErrorKind::InvalidData

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use super::backend::{RaftStores, stores_of};
 use super::clusters::ClusterCopy;
 use super::listed::bundle;
-use super::locate::Located;
+use super::locate::{LocateFailure, Located};
 use super::log::{EvidenceError, Remarks};
 use super::loose::{self, Candidate, LooseFile, Opened};
 use super::place::{Dir, DirEntry, PlacedFile};
@@ -93,7 +93,7 @@ pub(super) struct Findings {
     /// The first directory that has snapshots, but no log under the usual names.
     pub without_log: Option<String>,
     /// The error of the first log that could not be opened.
-    pub refusal: Option<EvidenceError>,
+    pub refusal: Option<LocateFailure>,
     /// The first directory that the user may not list.
     pub closed: Option<String>,
     /// True if a directory was skipped because it lies deeper than [`MAX_DEPTH`].
@@ -195,7 +195,7 @@ impl Findings {
                 logs.push(FoundLog { path, stores, raft: raft.clone(), snapshots: snapshot::beside(raft), remarks });
             }
             Err(error) => {
-                self.refusal.get_or_insert(error);
+                self.refusal.get_or_insert(error.into());
             }
         }
     }

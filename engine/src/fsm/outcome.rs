@@ -51,16 +51,20 @@ impl Outcome {
 
     /// Returns the outcome as one word, for tables and the ledger.
     pub fn word(&self) -> &'static str {
+        self.kind().word()
+    }
+
+    fn kind(&self) -> OutcomeKind {
         match self {
-            Outcome::Applied | Outcome::AppliedWithout(_) => "applied",
-            Outcome::NoEffect(_) => "no_effect",
-            Outcome::Refused(_) => "refused",
-            Outcome::PartiallyApplied(_) => "partially_applied",
-            Outcome::Crashed(_) => "crashed",
-            Outcome::Empty => "empty",
-            Outcome::Undecodable(_) => "undecodable",
-            Outcome::UnknownType { .. } => "unknown_type",
-            Outcome::NotForFsm => "raft",
+            Outcome::Applied | Outcome::AppliedWithout(_) => OutcomeKind::Applied,
+            Outcome::NoEffect(_) => OutcomeKind::NoEffect,
+            Outcome::Refused(_) => OutcomeKind::Refused,
+            Outcome::PartiallyApplied(_) => OutcomeKind::PartiallyApplied,
+            Outcome::Crashed(_) => OutcomeKind::Crashed,
+            Outcome::Empty => OutcomeKind::Empty,
+            Outcome::Undecodable(_) => OutcomeKind::Undecodable,
+            Outcome::UnknownType { .. } => OutcomeKind::UnknownType,
+            Outcome::NotForFsm => OutcomeKind::NotForFsm,
         }
     }
 
@@ -92,6 +96,54 @@ impl Outcome {
             Outcome::UnknownType { ignored: true } => Some("unknown type, to be ignored".into()),
             Outcome::UnknownType { ignored: false } => Some("unknown type".into()),
             Outcome::Applied | Outcome::NotForFsm => None,
+        }
+    }
+}
+
+/// An [`Outcome`] without its reason. A ledger stores the kind as a word.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OutcomeKind {
+    Applied,
+    NoEffect,
+    Refused,
+    PartiallyApplied,
+    Crashed,
+    Empty,
+    Undecodable,
+    UnknownType,
+    NotForFsm,
+}
+
+impl OutcomeKind {
+    const ALL: [OutcomeKind; 9] = [
+        OutcomeKind::Applied,
+        OutcomeKind::NoEffect,
+        OutcomeKind::Refused,
+        OutcomeKind::PartiallyApplied,
+        OutcomeKind::Crashed,
+        OutcomeKind::Empty,
+        OutcomeKind::Undecodable,
+        OutcomeKind::UnknownType,
+        OutcomeKind::NotForFsm,
+    ];
+
+    /// Returns the kind for a result of [`Outcome::word`], or `None` for any other word.
+    pub fn named(word: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| kind.word() == word)
+    }
+
+    fn word(self) -> &'static str {
+        match self {
+            OutcomeKind::Applied => "applied",
+            OutcomeKind::NoEffect => "no_effect",
+            OutcomeKind::Refused => "refused",
+            OutcomeKind::PartiallyApplied => "partially_applied",
+            OutcomeKind::Crashed => "crashed",
+            OutcomeKind::Empty => "empty",
+            OutcomeKind::Undecodable => "undecodable",
+            OutcomeKind::UnknownType => "unknown_type",
+            OutcomeKind::NotForFsm => "raft",
         }
     }
 }

@@ -44,6 +44,16 @@ pub enum TimeStyle {
 }
 
 impl TimeStyle {
+    /// Returns the style in which the function [`beside`] formats `time`.
+    pub fn beside(time: Timestamp, known: Option<Timestamp>) -> Self {
+        match known {
+            Some(known) if offset_seconds(known) != offset_seconds(time) => TimeStyle::Full,
+            Some(known) if date(known) == date(time) => TimeStyle::Clock,
+            Some(_) => TimeStyle::DateAndClock,
+            None => TimeStyle::Full,
+        }
+    }
+
     pub fn of(self, time: Timestamp) -> String {
         let format = match self {
             TimeStyle::Full => "%F %T %Z",
@@ -71,13 +81,7 @@ pub(crate) fn in_utc(time: Timestamp) -> String {
 /// Formats a time for a reader who has just seen the time `known`. The date and the zone are left out if they are the
 /// same.
 pub fn beside(time: Timestamp, known: Option<Timestamp>) -> String {
-    let style = match known {
-        Some(known) if offset_seconds(known) != offset_seconds(time) => TimeStyle::Full,
-        Some(known) if date(known) == date(time) => TimeStyle::Clock,
-        Some(_) => TimeStyle::DateAndClock,
-        None => TimeStyle::Full,
-    };
-    style.of(time)
+    TimeStyle::beside(time, known).of(time)
 }
 
 /// Formats a period, as in `2026-11-30 15:30:00 to 15:40:00 CET`.

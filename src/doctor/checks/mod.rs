@@ -442,6 +442,12 @@ impl Symptom {
     }
 }
 
+/// Returns the name of a check as words, such as `crash loop` for `crash_loop`. The name can be that of a check which
+/// only another release has.
+pub(crate) fn name_in_words(name: &str) -> String {
+    name.replace('_', " ")
+}
+
 impl CheckId {
     pub fn of_family(family: CheckFamily) -> impl Iterator<Item = CheckId> {
         CheckId::ALL.iter().copied().filter(move |check| check.info().family == family)
@@ -449,7 +455,7 @@ impl CheckId {
 
     /// Returns a noun for the symptom, such as `failed placement` for `unplaceable`.
     pub fn noun(self) -> String {
-        self.info().noun.map_or_else(|| self.name().replace('_', " "), str::to_owned)
+        self.info().noun.map_or_else(|| name_in_words(self.name()), str::to_owned)
     }
 
     pub fn is_replacement(self) -> bool {

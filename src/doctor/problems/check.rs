@@ -1,6 +1,6 @@
 //! The check that has found a problem.
 
-use crate::doctor::checks::{CheckFamily, CheckId, CheckInfo};
+use crate::doctor::checks::{CheckFamily, CheckId, CheckInfo, name_in_words};
 
 /// The name of the check that the audit's faults have.
 pub(super) const WRONG_COUNT: &str = "wrong_count";
@@ -34,7 +34,7 @@ impl ProblemCheck {
 
     /// Returns a noun for the symptom, such as `failed placement` or `wrong count`.
     pub fn noun(&self) -> String {
-        self.id().map_or_else(|| self.name().replace('_', " "), CheckId::noun)
+        self.id().map_or_else(|| name_in_words(self.name()), CheckId::noun)
     }
 
     /// Returns `None` unless the check is one of the doctor's.

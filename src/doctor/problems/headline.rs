@@ -4,12 +4,13 @@
 
 use std::fmt;
 
-use super::facts::ProblemFacts;
+use super::facts::{ProblemFacts, StageFacts};
 use super::harm::JobHarm;
 use super::problem::Problem;
 use crate::cluster::health::timeline::{ServiceState, WorkingCount};
 use crate::cluster::words::Tense;
 
+use crate::doctor::checks::name_in_words;
 use crate::doctor::checks::support::failures::FailureScope;
 use crate::doctor::types::excerpt::excerpt;
 use crate::doctor::types::wording::{Audience, Wording};
@@ -63,6 +64,8 @@ pub(crate) struct Account {
     pub headline: ViewHeadline,
     /// A sentence without its full stop. `None` if the headline says it all.
     pub reason: Option<String>,
+    /// True if the headline states the leading symptom, so that a reason below it need not.
+    pub has_symptom_in_headline: bool,
 }
 
 pub(crate) fn fits_headline(text: &str) -> bool {
@@ -109,13 +112,16 @@ impl Problem {
             let time_of_count = self.time_of_count(working_count, Wording { tense: self.tense(), audience });
             if !self.was_mostly_whole() {
                 let unknown_time = self.unknown_time(working_count);
-                headline.state = Some(self.state_of_job(facts, working_count));
+                let absence = self.absence_from_nodes(facts, working_count);
+                headline.state = Some(self.state_of_job(working_count, absence));
                 headline.count = count;
                 headline.lasted = self.unbroken_time_at(working_count);
                 headline.time_of_count = if unknown_time.is_none() { time_of_count } else { None };
                 let longer_time = self.longer_downtime(working_count).or_else(|| self.longer_shortfall(working_count));
                 headline.harm = remarks + &unknown_time.unwrap_or_default() + &longer_time.unwrap_or_default();
-                return Account { headline, reason: Some(sentence) };
+                // If the absence has ended before the problem, only the reason says so.
+                let has_symptom_in_headline = absence.is_some_and(|lead| lead.until.is_none() == self.open);
+                return Account { headline, reason: Some(sentence), has_symptom_in_headline };
             }
             count = Some(count.into_iter().chain(time_of_count).collect::<Vec<_>>().join(" "));
         }
@@ -127,7 +133,7 @@ impl Problem {
         if shortfall.is_none() && subject.chars().count() + whole.chars().count() <= SHORT_SENTENCE {
             headline.state = Some(whole.trim_start().to_owned());
             headline.harm = worst;
-            return Account { headline, reason: None };
+            return Account { headline, reason: None, has_symptom_in_headline: true };
         }
         let mut phrase = lead.symptom.phrase(lead.wording(audience));
         // Without a count beside it, the failure of a canary would read as an outage.
@@ -142,7 +148,8 @@ impl Problem {
             let details = facts.details(audience);
             (phrase.state, (!details.is_empty()).then(|| format!("{subject}{}: {details}", facts.own_start(audience))))
         };
-        Account { headline: ViewHeadline { state: Some(state), harm, ..headline }, reason }
+        let has_symptom_in_headline = !is_recovering && !lead.symptom.is_older();
+        Account { headline: ViewHeadline { state: Some(state), harm, ..headline }, reason, has_symptom_in_headline }
     }
 
     /// Returns a clause for the lowest count of an open problem. The count between two crashes says little, so the
@@ -157,10 +164,20 @@ impl Problem {
         Some(format!("; {bound} {} of {} {state}{time}{group}", lowest.working, lowest.wanted))
     }
 
-    fn state_of_job(&self, facts: &ProblemFacts, working_count: &WorkingCount) -> String {
+    /// Returns the leading stage if a system job is degraded because it is missing from certain nodes. The headline
+    /// then says that in place of `is degraded`.
+    fn absence_from_nodes<'f>(&self, facts: &'f ProblemFacts, working_count: &WorkingCount) -> Option<&'f StageFacts> {
+        if !matches!(self.record.harm(), JobHarm::Degraded) || working_count.capacity().missing() == 0 {
+            return None;
+        }
+        facts.described_stages().next().filter(|lead| lead.symptom.is_missing_from_nodes())
+    }
+
+    fn state_of_job(&self, working_count: &WorkingCount, absence: Option<&StageFacts>) -> String {
         let tense = self.tense();
-        let missing = facts.described_stages().next().filter(|lead| lead.symptom.is_missing_from_nodes());
-        let absence = missing.map(|lead| lead.symptom.phrase(Wording { tense, audience: Audience::Program }).state);
+        if let Some(lead) = absence {
+            return lead.symptom.phrase(Wording { tense, audience: Audience::Program }).state;
+        }
         let may_be = tense.pick("may be", "may have been");
         match self.record.harm() {
             JobHarm::Down => format!("{} down", tense.is()),
@@ -168,24 +185,25 @@ impl Problem {
             JobHarm::Unknown if working_count.group.is_none() => format!("{may_be} down"),
             JobHarm::Unknown => format!("{} a group down", tense.pick("may have", "may have had")),
             JobHarm::Degraded if working_count.capacity().missing() == 0 => format!("{may_be} degraded"),
-            JobHarm::Degraded => absence.unwrap_or_else(|| format!("{} degraded", tense.is())),
+            JobHarm::Degraded => format!("{} degraded", tense.is()),
         }
     }
 
     /// A wrong count, and a problem that an older release stored, have only their sentence.
     fn account_of_sentence(&self) -> Account {
         if fits_headline(&self.text) {
-            return Account { headline: ViewHeadline::of_clause(self.text.clone()), reason: None };
+            let headline = ViewHeadline::of_clause(self.text.clone());
+            return Account { headline, reason: None, has_symptom_in_headline: true };
         }
         let state = Some(self.state_of_check());
         let headline = ViewHeadline { state, ..ViewHeadline::of_clause(self.object_name()) };
-        Account { headline, reason: Some(self.with_excerpt(&self.text)) }
+        Account { headline, reason: Some(self.with_excerpt(&self.text)), has_symptom_in_headline: false }
     }
 
     /// Returns what is known of a problem without the facts of its symptom.
     fn state_of_check(&self) -> String {
         let what = if self.outage { "an outage" } else { "a problem" };
-        format!("{} {what} ({})", self.tense().has(), self.check.replace('_', " "))
+        format!("{} {what} ({})", self.tense().has(), name_in_words(&self.check))
     }
 
     /// Shortens the error in the sentence of an older release, which stored that error beside it.

@@ -16,8 +16,8 @@ use crate::cluster::health::Mark;
 use crate::cluster::words::time_span;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::room::FreeRoom;
-use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::obstacles::GroupPlacement;
+use crate::doctor::checks::{CheckId, name_in_words};
 use crate::doctor::cluster::errors::ExternalSystem;
 use crate::doctor::types::period::SECOND;
 use crate::doctor::types::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
@@ -138,6 +138,14 @@ pub struct ProblemStage {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub candidates: Vec<JudgedCandidate>,
+}
+
+impl ProblemStage {
+    /// Returns the name of the check as words, such as `crash loop`.
+    #[doc(hidden)]
+    pub fn check_in_words(&self) -> String {
+        name_in_words(&self.check)
+    }
 }
 
 /// The fewest allocations that worked during an outage.

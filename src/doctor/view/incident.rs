@@ -68,6 +68,8 @@ pub struct IncidentView<'p> {
     pub ending: Option<EndingView<'p>>,
     /// When the cause happened, if the headline begins with it.
     pub cause_in_headline: Option<Mark>,
+    /// True if the view lists only ended problems of an open incident, and its headline begins by saying so.
+    pub(crate) is_earlier_part: bool,
     /// The objects that the headline counts. It is empty if the view is about single problems.
     pub names: &'p [String],
     /// The headline of the whole incident, if the view is about a part of it.
@@ -127,6 +129,7 @@ impl<'p> Incident<'p> {
             attributions: Vec::new(),
             ending: EndingView::of_incident(self),
             cause_in_headline: None,
+            is_earlier_part: false,
             names: &[],
             part_of: None,
             next: self.next_command().filter(|next| repairs.iter().all(|repair| repair.command != *next)),
@@ -215,7 +218,8 @@ impl<'p> Incident<'p> {
     fn view_of_several(&self, whole: IncidentView<'p>) -> IncidentView<'p> {
         let mut view = IncidentView { names: self.names, attributions: self.attributions(), ..whole };
         view.attributions.retain(|attribution| !attribution.names_nothing());
-        if self.open && !view.is_open {
+        view.is_earlier_part = self.open && !view.is_open;
+        if view.is_earlier_part {
             view.headline.subject.insert_str(0, "Earlier problems of an open incident: ");
             view.names = &[];
         }

@@ -15,10 +15,8 @@ pub(super) fn below_headline(problem: &Problem, account: &Account, audience: Aud
         Some(lead) if !lead.symptom.is_older() => lead,
         _ => return Some(whole.clone()),
     };
-    let state = lead.symptom.phrase(lead.wording(audience)).state;
-    let is_in_headline = account.headline.state.as_ref().is_some_and(|headline| headline.starts_with(&state));
 
-    let clause = if is_in_headline || lead.symptom.check().info().is_clear_from_details {
+    let clause = if account.has_symptom_in_headline || lead.symptom.check().info().is_clear_from_details {
         facts.details(audience)
     } else {
         format!("it {}", facts.symptoms(audience))

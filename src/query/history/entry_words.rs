@@ -4,6 +4,7 @@ use jiff::Timestamp;
 
 use crate::cluster::words::entry_and_term;
 use crate::cluster::words::times::TimeStyle;
+use crate::fsm::outcome::OutcomeKind;
 use crate::fsm::row::Children;
 use crate::types::{Index, Term};
 
@@ -53,19 +54,19 @@ impl EntryWords {
 
 /// Returns the predicate for an outcome, which is given by its name in JSON and in ledgers.
 pub fn outcome_predicate(outcome: &str, detail: Option<&str>) -> String {
-    let predicate = match outcome {
-        "applied" => "was applied",
-        "no_effect" => "had no effect",
-        "refused" => "was refused",
-        "partially_applied" => "was partially applied",
-        "crashed" => "crashed the server",
-        "empty" => "is empty",
-        "undecodable" => "is undecodable",
-        "unknown_type" => "was not applied",
+    let predicate = match OutcomeKind::named(outcome) {
+        Some(OutcomeKind::Applied) => "was applied",
+        Some(OutcomeKind::NoEffect) => "had no effect",
+        Some(OutcomeKind::Refused) => "was refused",
+        Some(OutcomeKind::PartiallyApplied) => "was partially applied",
+        Some(OutcomeKind::Crashed) => "crashed the server",
+        Some(OutcomeKind::Empty) => "is empty",
+        Some(OutcomeKind::Undecodable) => "is undecodable",
+        Some(OutcomeKind::UnknownType) => "was not applied",
         // The replay has put an empty entry in place of one that `--skip` leaves out.
-        "raft" if detail.is_some() => "was not applied",
-        "raft" => "is only for raft, and does not reach Nomad's state",
-        _ => "has an unknown outcome",
+        Some(OutcomeKind::NotForFsm) if detail.is_some() => "was not applied",
+        Some(OutcomeKind::NotForFsm) => "is only for raft, and does not reach Nomad's state",
+        None => "has an unknown outcome",
     };
     match detail {
         Some(detail) => format!("{predicate}: {detail}"),

@@ -44,8 +44,8 @@ fn with_carver(located: LocateResult) -> Result<(Evidence, Option<Carver>), Evid
             };
             (located, source)
         }
-        Err(LocateFailure { error, file: None }) => return Err(error),
-        Err(LocateFailure { error, file: Some(file) }) => {
+        Err(LocateFailure { error, file: None, .. }) => return Err(error),
+        Err(LocateFailure { error, file: Some(file), .. }) => {
             let (located, pages) = without_log(file, error)?;
             (located, Some(Box::new(pages) as _))
         }

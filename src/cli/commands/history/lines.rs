@@ -7,7 +7,7 @@ use std::collections::{HashMap, HashSet, VecDeque};
 use std::ops::RangeInclusive;
 
 use jiff::Timestamp;
-use raftscope::cluster::words::times::{self, TimeStyle};
+use raftscope::cluster::words::times::TimeStyle;
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::error::Error;
 use raftscope::evidence::{LogType, Record};
@@ -43,9 +43,9 @@ struct Line {
     /// The first entry of the operation that the act is part of.
     #[serde(skip_serializing_if = "Option::is_none")]
     operation: Option<Index>,
-    /// The time for the table, with the date and the zone where they change.
+    /// The table shows the date and the zone only where they change.
     #[serde(skip)]
-    time: String,
+    time_style: TimeStyle,
     /// The sender, with the accessor if another token has the same name.
     #[serde(skip)]
     sender: String,
@@ -85,9 +85,9 @@ fn other_namespace(event: &Event) -> Option<&str> {
 
 /// A terminal gives a new date a line of its own, because one long time would widen the whole column.
 fn time_cell(line: &Line) -> Cell {
-    let time = line.event.time.map(|at| at.time);
-    let with_date = time.filter(|time| TimeStyle::Clock.of(*time) != line.time);
-    Cell::from(&line.time).at(with_date)
+    let Some(EntryTime { time, .. }) = line.event.time else { return Cell::default() };
+    let has_date = line.time_style != TimeStyle::Clock;
+    Cell::from(line.time_style.of(time)).at(has_date.then_some(time))
 }
 
 fn job_cell(Line { event, .. }: &Line) -> Cell {
@@ -266,16 +266,16 @@ impl<'p> EventLines<'p> {
         operation: Option<Index>,
         namesakes: &Namesakes,
     ) -> Result<(), Error> {
-        let mut time = String::new();
+        let mut time_style = TimeStyle::Clock;
         if let Some(at) = event.time {
-            time = times::beside(at.time, self.shown_time);
+            time_style = TimeStyle::beside(at.time, self.shown_time);
             self.shown_time = Some(at.time);
         }
         let validity = if validity == ActValidity::Current { None } else { Some(validity) };
         self.lacks_sender |= event.by.is_empty();
         self.has_printed = true;
         let sender = namesakes.distinct(&event.by, &event.accessor);
-        self.rows.row(&Line { event, validity, operation, time, sender })
+        self.rows.row(&Line { event, validity, operation, time_style, sender })
     }
 
     /// Prints when the log or the ledger begins, because the log of a busy server covers only minutes.

@@ -30,7 +30,7 @@ pub fn candidates(problem: &Problem, clock: ViewClock) -> Vec<Card> {
     let mut cards = Vec::new();
     for stages in informative.chunk_by(|a, b| a.candidates == b.candidates) {
         let Some(first) = stages.first() else { continue };
-        let symptoms = stages.iter().map(|stage| stage.check.replace('_', " ")).collect::<Vec<_>>().join(", ");
+        let symptoms = stages.iter().map(|stage| stage.check_in_words()).collect::<Vec<_>>().join(", ");
         let since = clock.moment_or_unknown(first.since);
         let mut card = Card::new(format!("Reasoning for {} ({symptoms}; since {since}):", problem.object_name()));
         if first.candidates.is_empty() {
