@@ -149,6 +149,8 @@ impl Unreplaced {
             ),
         };
         let group = &self.group;
-        format!("{group}: {names} {have} failed, and Nomad will not replace {them}. Once the fault is fixed, {repair}")
+        format!(
+            "{group}: {names} {have} failed, and Nomad will not replace {them}. Once the failure is fixed, {repair}"
+        )
     }
 }

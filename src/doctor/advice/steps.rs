@@ -257,7 +257,7 @@ impl Objection {
         match self {
             Objection::NeedsRoom => {
                 let lack = format!("The nodes cannot hold all that {job} wants.");
-                let condition = format!("{lack} Once it has room and the fault of its tasks is fixed, ");
+                let condition = format!("{lack} Once it has room and the failure of its tasks is fixed, ");
                 ProblemHint::new(condition, step.command(scope), " starts them again.")
             }
             Objection::Unverified(gaps) => {
@@ -289,7 +289,7 @@ impl Hint {
                     RevertCost::RemovesGroups(groups) => format!("remove the group {}", first_few(groups)),
                     RevertCost::LowersScalingLimit => "set the scaling limit below the current count".to_owned(),
                     RevertCost::ReplacesWorking(count) => format!(
-                        "replace {}, which may not start again if the fault lies elsewhere",
+                        "replace {}, which may not start again if the new version is not to blame",
                         counted(count, "working allocation")
                     ),
                 };
@@ -299,7 +299,7 @@ impl Hint {
                 ))
             }
             Hint::SkipRescheduleDelay => ProblemHint::new(
-                "Once the fault is fixed, ",
+                "Once the failure is fixed, ",
                 RepairStep::Reschedule.command(scope),
                 " retries without waiting.",
             )
@@ -312,10 +312,9 @@ impl Hint {
                     _ => format!(" That also stops its working tasks {}.", first_few(working_tasks)),
                 };
                 let effect = format!(" replaces that allocation without a delay.{cost}");
-                ProblemHint::new(format!("Once the fault of {job} is fixed, "), command, effect).for_retry(RetryHint {
-                    state: None,
-                    note: Some(format!("It replaces an allocation of {job}.{cost}")),
-                })
+                ProblemHint::new(format!("Once the failure of {job} is fixed, "), command, effect).for_retry(
+                    RetryHint { state: None, note: Some(format!("It replaces an allocation of {job}.{cost}")) },
+                )
             }
         }
     }
@@ -361,6 +360,6 @@ fn given_up_words(
     };
     let has_cost = replaced > 0 || matches!(step, RepairStep::Redeploy(NewVersion::ChangedMeta { .. }));
     let note = has_cost.then(|| format!("For {job}, this {effect}."));
-    ProblemHint::new(format!("Nomad {state}. Once the fault is fixed, "), step.command(scope), format!(" {effect}."))
+    ProblemHint::new(format!("Nomad {state}. Once the failure is fixed, "), step.command(scope), format!(" {effect}."))
         .for_retry(RetryHint { state: Some(format!("Nomad {state}.")), note })
 }

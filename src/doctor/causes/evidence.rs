@@ -101,7 +101,7 @@ evidence! {
     FailedBefore: Clears, "the job was already failing before it";
     OldVersionFails: Clears, "the old version fails in the same way";
     Undone: Clears, "it was undone, and the job fails in the same way";
-    FaultOfNode: Clears, "the error names a fault of the node";
+    FaultOfNode: Clears, "the error message points to the node";
     SameAddress: Clears, "a system does not answer or refuses the login, and it changed neither the address nor the login";
     OtherSubject: Clears, "the error or the scheduler's reason is about something that it did not change";
     OtherJobsFail: Clears, "jobs that it did not touch have the same failure";

@@ -23,7 +23,7 @@ pub(crate) enum EndingKind {
     Repaired,
     /// A new version took the place of the one that had the problem, and had yet to show that it works.
     Superseded,
-    /// The act reached the allocation that ended the problem, but nothing shows that it removed the fault.
+    /// The act reached the allocation that ended the problem, but nothing shows that it fixed the failure.
     AfterAct,
     /// The act stopped or removed the object, or made the job ask for no more than it had.
     GivenUp,

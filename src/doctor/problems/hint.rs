@@ -11,7 +11,7 @@ pub struct ProblemHint {
     pub before: String,
     pub command: Option<String>,
     pub after: String,
-    /// Set if the command makes Nomad try again once the fault is fixed.
+    /// Set if the command makes Nomad try again once the failure is fixed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retry: Option<RetryHint>,
 }

@@ -89,7 +89,7 @@ impl<'p> EndingView<'p> {
         let verb = if *recovered { "recovered" } else { "ended" };
         let predicate = match kind {
             EndingKind::Repaired | EndingKind::Superseded => format!("{verb} {act}"),
-            EndingKind::AfterAct => format!("{verb} {act}; the log does not show whether that removed the fault"),
+            EndingKind::AfterAct => format!("{verb} {act}; the log does not show whether that fixed the failure"),
             EndingKind::GivenUp => format!("ended without a recovery {act}"),
             EndingKind::ByItself => "recovered once Nomad had started its tasks again".to_owned(),
             EndingKind::Reconnected => {

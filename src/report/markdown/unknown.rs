@@ -14,7 +14,7 @@ pub(super) fn section(mortem: &PostMortem, source: &ReportSource, incidents: &[N
     let mut lines: Vec<_> = source.doubts.iter().take(MAX_DOUBTS).map(|doubt| sentence(doubt)).collect();
     if source.doubts.len() > MAX_DOUBTS {
         let more = source.doubts.len() - MAX_DOUBTS;
-        lines.push(format!("The evidence has {more} more such faults; see `raftscope info --json`."));
+        lines.push(format!("The evidence has {more} more such flaws; see `raftscope info --json`."));
     }
     if let Some(numbers) = incidents_that(lacks_cause, incidents) {
         lines.push(format!("Which act, if any, led to {numbers}: the evidence links none."));

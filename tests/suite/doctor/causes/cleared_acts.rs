@@ -48,7 +48,7 @@ fn guilty_acts_are_named_and_no_innocent_act_is_proven() {
 #[ignore = "slow"]
 fn the_reasoning_says_what_cleared_a_deploy() {
     let cleared = [
-        // The error names a fault of the node.
+        // The error message points to the node.
         (INNOCENT_ACTS, "resizer"),
         // The error names another system.
         (INNOCENT_ACTS, "invoices"),

@@ -14,7 +14,7 @@ pub fn take_from(views: &mut [IncidentView<'_>], lists_all: bool) -> Card {
     if views.iter().flat_map(|view| &view.hints).filter(|hint| hint.retry.is_some()).count() < 2 {
         return Card::default();
     }
-    let mut card = Card::new("Once a job's fault is fixed, its command makes Nomad try again without waiting:");
+    let mut card = Card::new("Once a job's failure is fixed, its command makes Nomad retry without waiting:");
     let limit = if lists_all { usize::MAX } else { MAX_COMMANDS };
     let mut commands = 0;
     for view in views {
