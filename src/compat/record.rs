@@ -27,6 +27,7 @@ pub fn audit(
         delivery: FindingDelivery::Returned,
         explains_summary: false,
         copies: None,
+        describes_faults: &|_| false,
     };
     let evidence = replay.evidence.clone();
     let bodies = LogBodies::of(&evidence);

@@ -177,6 +177,13 @@ pub(crate) fn all(conn: &Connection) -> Result<Vec<Finding>> {
     conn.rows(&format!("{SELECT} ORDER BY id"), [], |row| Ok(read(row)?.finding))
 }
 
+/// Returns the findings about some jobs that began at the index `first` or later, in the order in which they were stored.
+pub(crate) fn of_jobs(conn: &Connection, jobs: &JobIds, first: Index) -> Result<Vec<Finding>> {
+    let [of_parents, of_jobs] = ["parent", "job"].map(|column| JobIds::condition(column, "?2"));
+    let sql = format!("{SELECT} WHERE idx >= ?1 AND ({of_parents} OR {of_jobs}) ORDER BY +id");
+    conn.rows(&sql, values![first, jobs], |row| Ok(read(row)?.finding))
+}
+
 /// Returns the findings of some jobs that had not ended before the index `first`. Those about single entries come last.
 pub(crate) fn reaching(conn: &Connection, first: Index, jobs: &JobIds) -> Result<Vec<FindingRow>> {
     let of_jobs = JobIds::condition("coalesce(parent, job)", "?2");

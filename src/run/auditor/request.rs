@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use crate::audit::baseline::AcceptedFindings;
-use crate::audit::report::{AuditPlan, FailOn};
+use crate::audit::report::{AuditPlan, AuditVerdict, FailOn};
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
 use crate::ledger::Ledger;
@@ -21,6 +21,9 @@ pub struct AuditRequest<'r> {
     /// Also explain each count in the summary of the job that the filter names.
     pub explains_summary: bool,
     pub copies: Option<OtherCopies<'r>>,
+    /// Returns true if the caller will describe the faults of an answer with this verdict. Only then does the audit read
+    /// from its ledger what happened to them before the log, which takes longer the older they are.
+    pub describes_faults: &'r dyn Fn(AuditVerdict) -> bool,
 }
 
 /// Further copies of the log. One that ends before the audited log begins can have the cause of a fault.
@@ -41,6 +44,7 @@ impl<'r> AuditRequest<'r> {
             delivery: FindingDelivery::Confirmed,
             explains_summary: false,
             copies: None,
+            describes_faults: &|_| false,
         }
     }
 

@@ -73,7 +73,7 @@ impl AuditCommand {
 
         self.warn_of_omissions(answer.scoped_verdict(), reporter);
         self.apply_limit(&mut answer, reporter);
-        let is_silent = reporter.is_quiet() && is_text && passes && preview.is_none();
+        let is_silent = self.is_quiet_success(verdict, source, reporter) && preview.is_none();
         if is_silent {
             for warning in answer.faults_between_runs() {
                 reporter.warn_always(&warning);
@@ -105,8 +105,9 @@ impl AuditCommand {
         }
         let paths = source.paths();
         let plan = &self.replay.plan(&self.selection, Purpose::History)?;
-        let request =
-            AuditRequest { copies: (paths.len() > 1).then_some(OtherCopies { paths, plan }), ..self.request() };
+        let copies = (paths.len() > 1).then_some(OtherCopies { paths, plan });
+        let describes_faults = &|verdict| self.describes_faults(verdict, source, reporter);
+        let request = AuditRequest { copies, describes_faults, ..self.request() };
         let StartOptions { lookback, infers_lazily, .. } = request.start_options();
         let replay_request = ReplayRequest { lookback, infers_lazily, ..ReplayRequest::HISTORY };
         let replay = source.start_replay(&self.selection, replay_request, reporter);
@@ -120,6 +121,18 @@ impl AuditCommand {
             std::mem::forget(replay);
         }
         Ok(AuditOutcome { answer, preview })
+    }
+
+    /// Returns true if `--quiet` hides the text of an audit with this verdict. A preview is printed anyway.
+    fn is_quiet_success(&self, verdict: Verdict, source: &EvidenceSource, reporter: &Reporter) -> bool {
+        reporter.is_quiet() && self.output.style.format == Format::Table && source.passes(verdict)
+    }
+
+    /// Returns true if the answer for a log will have a card for a fault, with its table of entries.
+    fn describes_faults(&self, verdict: Verdict, source: &EvidenceSource, reporter: &Reporter) -> bool {
+        self.output.style.format == Format::Table
+            && self.selection.limit != Some(0)
+            && (self.old.preview_reconcile || !self.is_quiet_success(verdict, source, reporter))
     }
 
     fn ledger_reporter(&self, reporter: &Reporter) -> Reporter {

@@ -146,6 +146,7 @@ impl AuditCommand {
             delivery: FindingDelivery::Confirmed,
             explains_summary: self.selection.name.is_some() && !self.follow,
             copies: None,
+            describes_faults: &|_| false,
         }
     }
 }

@@ -9,6 +9,7 @@ use crate::audit::fault::FaultEnd;
 use crate::audit::finding::{Finding, FindingKind, Severity};
 use crate::entry::message_type::MessageTypes;
 use crate::ledger::store::fault::STATE_AS_ENTRY;
+use crate::ledger::store::job_ids::JobIds;
 use crate::ledger::{LedgerError, store};
 use crate::replay::clock::EntryRef;
 use crate::types::Index;
@@ -47,6 +48,11 @@ impl StoredCounts<'_> {
 
 pub(super) fn read(conn: &Connection) -> Sqlite<Vec<Finding>> {
     store::finding::all(conn)?.into_iter().map(|finding| complete(conn, finding)).collect()
+}
+
+/// Returns the findings about some jobs that began at the index `first` or later.
+pub(super) fn of_jobs(conn: &Connection, jobs: &JobIds, first: Index) -> Sqlite<Vec<Finding>> {
+    store::finding::of_jobs(conn, jobs, first)?.into_iter().map(|finding| complete(conn, finding)).collect()
 }
 
 /// Adds what the table of findings lacks, which is the times, the end, and the facts of an unreadable entry.

@@ -10,37 +10,38 @@ use crate::audit::fault::{Fault, FaultEnd, job_of};
 use crate::audit::finding::Finding;
 use crate::fsm::row::Children;
 use crate::ledger::store::count_row::{CountRow, MovedChild};
+use crate::ledger::store::job_ids::JobIds;
 use crate::ledger::{Ledger, LedgerError, store};
 use crate::replay::clock::EntryRef;
 use crate::types::{Index, JobKey};
 
 impl Ledger {
     /// Returns the steps and the findings that earlier copies have recorded of these faults.
-    pub(crate) fn fault_steps(&self, faults: &[&Fault], last: Index) -> Result<FaultSteps, LedgerError> {
+    pub(crate) fn fault_steps(&self, faults: Vec<Fault>, last: Index) -> Result<FaultSteps, LedgerError> {
         read_with_findings(&self.conn, faults, last).map_err(|error| self.failed(error.into()))
     }
 }
 
-fn read_with_findings(conn: &Connection, faults: &[&Fault], last: Index) -> Sqlite<FaultSteps> {
-    if faults.is_empty() {
-        return Ok(FaultSteps::default());
-    }
+fn read_with_findings(conn: &Connection, mut faults: Vec<Fault>, last: Index) -> Sqlite<FaultSteps> {
+    let Some(first) = faults.iter().map(|fault| fault.since.at.index).min() else { return Ok(FaultSteps::default()) };
+    let jobs = JobIds::of(faults.iter().map(|fault| fault.parent.clone()));
     let mut stored: HashMap<JobKey, Vec<Finding>> = HashMap::new();
-    for finding in findings::read(conn)? {
+    for finding in findings::of_jobs(conn, &jobs, first)? {
         if let Some(job) = job_of(&finding) {
             stored.entry(job).or_default().push(finding);
         }
     }
-    let mut completed = Vec::new();
-    for &fault in faults {
+    for fault in &mut faults {
         let end = fault.until.as_ref().map_or(last, FaultEnd::index);
         let of_job = stored.get(&fault.key()).into_iter().flatten();
         let findings: Vec<Finding> =
             of_job.filter(|finding| (fault.since.at.index..=end).contains(&finding.at.index)).cloned().collect();
-        completed.push(if findings.is_empty() { fault.clone() } else { Fault { findings, ..fault.clone() } });
+        if !findings.is_empty() {
+            fault.findings = findings;
+        }
     }
-    let mut steps = read(conn, &completed, last)?;
-    steps.add_completed(completed);
+    let mut steps = read(conn, &faults, last)?;
+    steps.add_completed(faults);
     Ok(steps)
 }
 

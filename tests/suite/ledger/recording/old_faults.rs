@@ -98,6 +98,28 @@ fn many_causes_parents_and_healed_faults_cost_no_more_for_each_entry() {
     }
 }
 
+/// A run fails if it reads the malformed finding, so its exit code shows which rows it has read.
+#[test]
+fn earlier_findings_are_read_only_for_the_faults_that_an_answer_describes() {
+    let [older, newer] =
+        ["older", "newer"].map(|copy| fixture(&format!("reports/cause-from-older-copy-not-stored/{copy}.tar.xz")));
+    let ledger = TestLedger::new();
+    ledger.add(&[&older]);
+    let conn = Connection::open(&ledger.path).unwrap();
+    let malformed = "INSERT INTO finding (kind, severity, namespace, parent, counter, idx, term, until_idx, lasts)
+                     VALUES ('negative', 'malformed', 'default', 'other', 'Pending', 33, 2, 34, 0)";
+    conn.execute(malformed, []).unwrap();
+    let run_audit =
+        |code, options: &[&str]| run_to(code, &[&["audit", "--db", &ledger.path, &newer], options].concat());
+    run_audit(1, &[]);
+
+    assert_eq!(conn.execute("UPDATE finding SET parent = 'etl' WHERE parent = 'other'", []).unwrap(), 1);
+    run_audit(1, &["--json"]);
+    run_audit(0, &["--quiet", "--fail-on", "new", "--allow-incomplete"]);
+    // A quiet run that fails does describe its faults.
+    run_audit(2, &["--quiet"]);
+}
+
 #[test]
 fn the_text_folds_repeated_negative_counts() {
     let ledger = TestLedger::new();
