@@ -7,11 +7,10 @@ use super::can_be_cause;
 use super::explanation::{CauseContext, CountSource, registration_clause};
 use super::marks::EntryMarks;
 use crate::audit::fault::negative;
-use crate::audit::fault::steps::{ChildMoves, StatusChange};
+use crate::audit::fault::steps::ChildMoves;
 use crate::audit::fault::{FaultEnd, WrongCount};
 use crate::audit::finding::{Cause, Counter, Finding, FindingKind};
 use crate::audit::list::{FindingId, FindingList};
-use crate::fsm::outcome::CountMove;
 use crate::replay::clock::EntryRef;
 use crate::replay::counts::{Balance, CountEvent};
 use crate::types::{Index, JobKey};
@@ -21,8 +20,8 @@ pub(super) struct ParentEvents<'e> {
     pub parent: &'e JobKey,
     pub entry: &'e SentEntry,
     pub events: &'e [CountEvent],
-    /// The entry's changes of stored counts, if they are known. Some can belong to other parents.
-    pub moves: &'e [CountMove],
+    /// The children that the entry moved between this parent's counters, if they are known.
+    pub moves: Option<ChildMoves>,
     pub source: CountSource<'e>,
 }
 
@@ -84,10 +83,7 @@ impl AuditedParent {
         if matches!(input.source, CountSource::Snapshot { .. } | CountSource::ReconstructedStart { .. }) {
             steps.observe(counts);
         } else {
-            let moves = input.moves.iter().filter(|moved| moved.parent == *input.parent);
-            let moves = moves
-                .map(|moved| (moved.child.id.clone(), StatusChange { from: moved.old.clone(), to: moved.new.clone() }));
-            steps.record(at, ChildMoves::of(moves), counts);
+            steps.record(at, input.moves.clone(), counts);
             if is_marked {
                 steps.mark(at);
             }
@@ -142,7 +138,7 @@ impl AuditedParent {
     pub fn end_unseen(&mut self, parent: &JobKey, index: Index, findings: &mut FindingList<'_>) {
         let entry = &SentEntry { at: EntryRef { index, ..EntryRef::default() }, sender: None };
         let events = &[CountEvent::Stored(None)];
-        self.record(&ParentEvents { parent, entry, events, moves: &[], source: CountSource::Replay }, findings);
+        self.record(&ParentEvents { parent, entry, events, moves: None, source: CountSource::Replay }, findings);
         self.account.lose_track(index);
     }
 

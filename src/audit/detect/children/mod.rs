@@ -18,8 +18,10 @@ use foldhash::HashMap;
 use self::account::{ParentRemoval, SentEntry};
 use self::explanation::CountSource;
 use self::findings::{AuditedParent, ParentEvents};
+use crate::audit::fault::steps::{ChildMoves, StatusChange};
 use crate::audit::list::FindingList;
 use crate::fsm::id::Word;
+use crate::fsm::outcome::CountMove;
 use crate::fsm::row::Children;
 use crate::fsm::state::State;
 use crate::replay::Replayed;
@@ -57,15 +59,19 @@ impl ChildrenDetector {
                 None => account.note_removal(ParentRemoval::BeforeSnapshot(at.clone())),
             }
             let events = &[CountEvent::Observed(Balance::in_state(parent, state))];
-            self.record(&ParentEvents { parent, entry, events, moves: &[], source }, findings);
+            self.record(&ParentEvents { parent, entry, events, moves: None, source }, findings);
         }
     }
 
     pub fn replayed(&mut self, replayed: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList<'_>) {
+        let mut moves_by_parent: HashMap<&JobKey, Vec<&CountMove>> = HashMap::default();
+        for moved in &replayed.step.moves {
+            moves_by_parent.entry(&moved.parent).or_default().push(moved);
+        }
         for (parent, events) in &count_events(replayed) {
             let sender = if can_be_cause(events) { findings.senders.of(replayed).flatten().cloned() } else { None };
             let entry = &SentEntry { at: at.clone(), sender };
-            let moves = &replayed.step.moves;
+            let moves = moves_by_parent.get(parent).and_then(|moves| child_moves(moves.iter().copied()));
             self.record(&ParentEvents { parent, entry, events, moves, source: CountSource::Replay }, findings);
         }
     }
@@ -93,7 +99,10 @@ impl ChildrenDetector {
             for (parent, ParentStep { events, moves, .. }) in &counted.parents {
                 let sender = if can_be_cause(events) { findings.senders.of_unreplayed(index).cloned() } else { None };
                 let entry = &SentEntry { at: counted.at.clone(), sender };
-                self.record(&ParentEvents { parent, entry, events, moves, source }, findings);
+                self.record(
+                    &ParentEvents { parent, entry, events, moves: child_moves(moves.iter()), source },
+                    findings,
+                );
             }
         }
         // These items come after the last entry with counts.
@@ -122,7 +131,7 @@ impl ChildrenDetector {
                 account.note_removal(ParentRemoval::BeforeEntries(range.start.clone()));
             }
             let events = &[CountEvent::Observed(*balance)];
-            self.record(&ParentEvents { parent, entry, events, moves: &[], source }, findings);
+            self.record(&ParentEvents { parent, entry, events, moves: None, source }, findings);
         }
     }
 
@@ -173,6 +182,11 @@ impl ChildrenDetector {
             self.parents.remove(input.parent);
         }
     }
+}
+
+fn child_moves<'m>(moves: impl Iterator<Item = &'m CountMove>) -> Option<ChildMoves> {
+    let change = |moved: &CountMove| StatusChange { from: moved.old.clone(), to: moved.new.clone() };
+    ChildMoves::of(moves.map(|moved| (moved.child.id.clone(), change(moved))))
 }
 
 /// Returns true if one of the events could be the cause of a wrong count. Only then is the sender looked up, because
