@@ -1,6 +1,5 @@
 //! Declares `--format` and the related options, and prints answers in the chosen format.
 
-use std::cell::Cell;
 use std::io::{BufWriter, IsTerminal, Write};
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
@@ -80,7 +79,6 @@ pub struct Output {
     pub wants_metrics: bool,
     /// True if no option has chosen the format.
     is_default: bool,
-    has_printed_cards: Cell<bool>,
 }
 
 group!(OutputFlags => Output);
@@ -118,13 +116,7 @@ impl Output {
             jq,
         };
         let is_default = asked.is_none() && !needs_json;
-        Ok(Output {
-            style,
-            show_secrets: flags.unsafe_show_secrets,
-            wants_metrics,
-            is_default,
-            has_printed_cards: Cell::new(false),
-        })
+        Ok(Output { style, show_secrets: flags.unsafe_show_secrets, wants_metrics, is_default })
     }
 
     /// Uses this format in place of a table, unless an option has chosen one.
@@ -179,14 +171,17 @@ impl Output {
     }
 
     pub fn cards(&self, cards: &[Card]) -> Result<(), Error> {
-        self.has_printed_cards.set(true);
         self.ready_text(&card::text(cards, &self.style))
     }
 
-    /// Prints the card that introduces the next table. Blank lines separate it from that table and from earlier parts.
+    /// Begins an answer with the card that introduces its table.
     pub fn caption(&self, card: Card) -> Result<(), Error> {
-        let before = if self.has_printed_cards.replace(true) { "\n" } else { "" };
-        self.ready_text(&format!("{before}{}\n", card::text(&[card], &self.style)))
+        self.cards(&[card, Card::blank_line()])
+    }
+
+    /// Prints the card that introduces a table after an earlier part of the answer.
+    pub fn later_caption(&self, card: Card) -> Result<(), Error> {
+        self.cards(&[Card::blank_line(), card, Card::blank_line()])
     }
 
     /// Prints a row of a command that follows a server, with `last_cell` at its end.

@@ -30,7 +30,7 @@ pub fn print(contents: &SnapshotContents, output: &Output) -> Result<(), Error> 
     let SnapshotContents { index, records, more_jobs, .. } = contents;
     let part = if contents.complete { "" } else { " before the damage" };
     let size = size(contents.bytes);
-    output.caption(Card::new(format!("The snapshot at index {index}: {records} records, {size}{part}")))?;
+    output.later_caption(Card::new(format!("The snapshot at index {index}: {records} records, {size}{part}")))?;
     output.rows(TABLES).write_all(&contents.tables)?;
     if contents.jobs.is_empty() {
         return Ok(());
@@ -38,7 +38,7 @@ pub fn print(contents: &SnapshotContents, output: &Output) -> Result<(), Error> 
     let listed = contents.jobs.len();
     let which =
         if *more_jobs > 0 { format!("The {listed} largest of {} jobs", listed + more_jobs) } else { "Jobs".into() };
-    output.caption(Card::new(format!("{which}, each with its children")))?;
+    output.later_caption(Card::new(format!("{which}, each with its children")))?;
     output.rows(JOBS).write_all(&contents.jobs)
 }
 

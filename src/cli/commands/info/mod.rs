@@ -196,11 +196,11 @@ impl InfoCommand {
             (_, types) => {
                 output.cards(&[partial.map_or_else(|| summary(info), |partial| partial.summary(info))])?;
                 if let Some(types) = types.as_ref().filter(|types| !types.is_empty()) {
-                    output.caption(Card::new("The entries by type"))?;
+                    output.later_caption(Card::new("The entries by type"))?;
                     output.rows(TYPES).write_all(types)?;
-                    output.caption(Card::new("The largest entries"))?;
+                    output.later_caption(Card::new("The largest entries"))?;
                     output.rows(LARGEST).write_all(info.largest.unwrap_or_default())?;
-                    output.caption(Card::new("What fills the log"))?;
+                    output.later_caption(Card::new("What fills the log"))?;
                     output.rows(BUSIEST).write_all(info.busiest.iter().flatten())?;
                 }
                 if let Some(snapshot) = &info.contents {

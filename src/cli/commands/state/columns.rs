@@ -43,12 +43,12 @@ pub fn sort_for_people(tables: &mut [TableName]) {
 }
 
 /// Says which state the tables show.
-pub fn print_moment(output: &Output, replay: &Replay) -> Result<(), Error> {
+pub fn moment(replay: &Replay) -> Result<Card, Error> {
     let index = replay.reached.index;
     let time = EntryTime::at(&*replay.evidence.log, index)?;
     let time = time.map(|at| format!("at {}, ", times::of_entry(at))).unwrap_or_default();
     let scope = if replay.evidence.log.facts().excerpt.is_some() { " of the excerpt" } else { "" };
-    output.cards(&[Card::new(format!("The state {time}after entry {index}{scope}"))])
+    Ok(Card::new(format!("The state {time}after entry {index}{scope}")))
 }
 
 /// Prints rows as CSV. A row leaves out the fields that do not apply, so the columns are collected from all rows.
@@ -63,18 +63,29 @@ pub fn print_csv(output: &Output, tables: &[TableRows], printer: &mut TablePrint
     Ok(())
 }
 
-/// Prints a heading and columns for each table that has rows. `sizes` has the number of rows that each table had before
-/// `--limit`.
+/// Prints the moment, and then a heading and columns for each table that has rows. `sizes` has the number of rows that
+/// each table had before `--limit`.
 pub fn print_tables(
     output: &Output,
+    moment: Option<Card>,
     tables: &[TableRows],
     sizes: &[usize],
     printer: &mut TablePrinter<'_>,
 ) -> Result<(), Error> {
+    let mut is_first_part = moment.is_none();
+    if let Some(moment) = moment {
+        output.cards(&[moment])?;
+    }
     let with_rows = tables.iter().zip(sizes).filter(|((_, rows), _)| !rows.is_empty());
     for ((table, rows), size) in with_rows {
         let whole = if *size > rows.len() { format!(" of {size}") } else { String::new() };
-        output.caption(Card::new(format!("{} ({}{whole})", table.name(), rows.len())))?;
+        let caption = Card::new(format!("{} ({}{whole})", table.name(), rows.len()));
+        if is_first_part {
+            output.caption(caption)?;
+        } else {
+            output.later_caption(caption)?;
+        }
+        is_first_part = false;
         // The name of a column of numbers begins with `#`.
         let heading = |column: &'static str| {
             let text = column.trim_start_matches('#');

@@ -178,13 +178,12 @@ impl StateCommand {
         match self.output.style.format {
             Format::Table => {
                 // Somebody who names the tables for a pipe gets only those.
-                if self.tables.is_empty() || self.output.style.width.is_some() {
-                    columns::print_moment(&self.output, replay)?;
-                }
-                columns::print_tables(&self.output, &chosen, &sizes, printer)?;
+                let has_moment = self.tables.is_empty() || self.output.style.width.is_some();
+                let moment = if has_moment { Some(columns::moment(replay)?) } else { None };
+                columns::print_tables(&self.output, moment, &chosen, &sizes, printer)?;
                 let claims = claims::of_rows(&chosen, replay)?;
                 if !claims.is_empty() {
-                    self.output.caption(Card::new(format!("Claims of these volumes ({})", claims.len())))?;
+                    self.output.later_caption(Card::new(format!("Claims of these volumes ({})", claims.len())))?;
                     self.output.rows(claims::FIELDS).write_all(&claims)?;
                 }
             }

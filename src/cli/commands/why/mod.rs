@@ -341,7 +341,7 @@ impl WhyCommand {
             if explanation.changes.is_empty() {
                 return Ok(self.output.cards(&[card])?);
             }
-            self.output.cards(&[card, Card::blank_line()])?;
+            self.output.caption(card)?;
         }
         Ok(self.output.rows(changes::FIELDS).write_all(&explanation.changes)?)
     }
