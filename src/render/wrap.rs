@@ -1,7 +1,8 @@
 //! Decides where a line of text may break, for cards, tables and messages alike.
 //!
 //! A line breaks between words. A time, an entry's number and a command between backticks each count as one word,
-//! because people copy them or search for them.
+//! because people copy them or search for them. A table's cell can also quote a long value, such as the rules of an ACL
+//! policy, and that wraps as other text does.
 
 use textwrap::core::Fragment;
 use textwrap::wrap_algorithms::wrap_first_fit;
@@ -10,6 +11,9 @@ use super::text::{columns_of, starts_with_pattern};
 
 /// These begin a headline, a marked row or a quoted line.
 const SIGNS: [&str; 6] = ["✗", "✓", "!", "-", ">", "|"];
+
+/// In a cell, longer text between backticks is taken for a value.
+const WIDEST_COMMAND_IN_CELL: usize = 40;
 
 /// A part of a text that stays on one line, with the spaces that follow it.
 ///
@@ -40,18 +44,23 @@ impl Fragment for Word<'_> {
 
 /// Wraps `text` into lines of at most `width` columns. A longer word gets a line of its own.
 pub(super) fn lines(text: &str, width: usize) -> Vec<String> {
-    lines_of_words(&words(text, |_| true), width)
+    lines_of_words(&words(text, usize::MAX, |_| true), width)
 }
 
 /// Works like [`lines`], for text whose lines begin where labels and signs do. A name could then forge one, so no line
 /// but the first begins with something that looks like a label or a sign.
 pub(super) fn lines_at_margin(text: &str, width: usize) -> Vec<String> {
-    lines_of_words(&words(text, |rest| !starts_like_label_or_sign(rest)), width)
+    lines_of_words(&words(text, usize::MAX, |rest| !starts_like_label_or_sign(rest)), width)
 }
 
-/// Returns the narrowest width to which `text` can be wrapped.
-pub(super) fn widest_word(text: &str) -> usize {
-    words(text, |_| true).iter().map(Word::columns).max().unwrap_or_default()
+/// Works like [`lines`], for the text of a cell.
+pub(super) fn lines_in_cell(text: &str, width: usize) -> Vec<String> {
+    lines_of_words(&words(text, WIDEST_COMMAND_IN_CELL, |_| true), width)
+}
+
+/// Returns the narrowest width to which the text of a cell can be wrapped.
+pub(super) fn widest_word_in_cell(text: &str) -> usize {
+    words(text, WIDEST_COMMAND_IN_CELL, |_| true).iter().map(Word::columns).max().unwrap_or_default()
 }
 
 fn lines_of_words(words: &[Word<'_>], width: usize) -> Vec<String> {
@@ -60,12 +69,13 @@ fn lines_of_words(words: &[Word<'_>], width: usize) -> Vec<String> {
     wrap_first_fit(words, &[width as f64]).into_iter().map(joined).collect()
 }
 
-/// Splits `text` where a line may break. `may_begin_line` gets the rest of the text, and can refuse a break.
-fn words(text: &str, may_begin_line: fn(&str) -> bool) -> Vec<Word<'_>> {
+/// Splits `text` where a line may break. Text between backticks stays whole if it has at most `widest_command` columns.
+/// `may_begin_line` gets the rest of the text, and can refuse a break.
+fn words(text: &str, widest_command: usize, may_begin_line: fn(&str) -> bool) -> Vec<Word<'_>> {
     let text = text.trim_start_matches(' ');
-    let last_backtick = text.rfind('`').unwrap_or_default();
     let mut words = Vec::new();
     let mut start = 0;
+    let mut is_quoted = false;
     let mut is_in_command = false;
     for (at, character) in text.char_indices() {
         if let (Some(word), Some(rest)) = (text.get(start..at), text.get(at..))
@@ -77,11 +87,17 @@ fn words(text: &str, may_begin_line: fn(&str) -> bool) -> Vec<Word<'_>> {
             start = at;
         }
         if character == '`' {
-            is_in_command = !is_in_command && at < last_backtick;
+            is_quoted = !is_quoted;
+            is_in_command = is_quoted && text.get(at + 1..).is_some_and(|rest| closes_within(rest, widest_command));
         }
     }
     words.extend(text.get(start..).map(Word));
     words
+}
+
+/// Returns true if a backtick follows after at most this many columns of `text`.
+fn closes_within(text: &str, columns: usize) -> bool {
+    text.split_once('`').is_some_and(|(quoted, _)| columns_of(quoted) <= columns)
 }
 
 fn may_break_between(before: &str, after: &str) -> bool {
@@ -133,6 +149,14 @@ mod tests {
     #[test]
     fn a_single_backtick_begins_no_command() {
         assert_eq!(lines("a `b c", 1), ["a", "`b", "c"]);
+    }
+
+    #[test]
+    fn a_long_quoted_value_wraps_only_in_a_cell() {
+        let word = "x".repeat(WIDEST_COMMAND_IN_CELL);
+        let text = format!("`{word} a` b `c d`");
+        assert_eq!(lines_in_cell(&text, 1), [format!("`{word}").as_str(), "a`", "b", "`c d`"]);
+        assert_eq!(lines(&text, 1), [format!("`{word} a`").as_str(), "b", "`c d`"]);
     }
 
     #[test]

@@ -1,9 +1,9 @@
 //! Implements `--format table`.
 //!
 //! `Table` buffers the first rows to measure the columns, and then chooses a layout. On a terminal, `terminal.rs` fits
-//! the table to the available width by wrapping its cells with `words.rs`, and `one_line.rs` by shortening names with
-//! `clip.rs`. For a pipe or a file, `piped.rs` writes one line for each row and shortens nothing. `streamed.rs` lays out
-//! the rows that cannot wait for a `Table`.
+//! the table to the available width by wrapping its cells, and `one_line.rs` by shortening names with `clip.rs`. For a
+//! pipe or a file, `piped.rs` writes one line for each row and shortens nothing. `streamed.rs` lays out the rows that
+//! cannot wait for a `Table`.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -12,7 +12,7 @@ use std::io::Write;
 use unicode_width::UnicodeWidthStr;
 
 use super::text::{brief, is_printable_ascii, visible, wrapped};
-use super::{Cell, Style, Tone, io};
+use super::{Cell, Style, Tone, io, wrap};
 use crate::cluster::words::times::TimeStyle;
 use crate::error::Error;
 
@@ -21,7 +21,6 @@ mod one_line;
 mod piped;
 mod streamed;
 mod terminal;
-mod words;
 
 #[doc(hidden)]
 pub use clip::Clip;
@@ -133,7 +132,7 @@ impl Column {
         if width <= piped::WIDEST_ALIGNED {
             self.widest_aligned_cell = self.widest_aligned_cell.max(width);
         }
-        let group = self.word_widths.entry(words::widest(&cell.text)).or_default();
+        let group = self.word_widths.entry(wrap::widest_word_in_cell(&cell.text)).or_default();
         group.count += 1;
         group.widest_cell = group.widest_cell.max(width);
         self.has_text |= width > 0;
@@ -281,7 +280,7 @@ impl<'w> Table<'w> {
             let is_longer = if self.prefers_one_line {
                 cell.text.width() > column.widest_cell
             } else {
-                cell.text.width() > column.widest_word() && words::widest(&cell.text) > column.widest_word()
+                cell.text.width() > column.widest_word() && wrap::widest_word_in_cell(&cell.text) > column.widest_word()
             };
             let is_first_text = !column.has_text && !cell.text.is_empty();
             if is_longer || is_first_text || column.could_hide_error(cell) {

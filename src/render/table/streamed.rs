@@ -1,8 +1,8 @@
 //! Lays out the rows of a command that follows a server. Later rows are unknown, so the columns have fixed widths.
 
-use super::{GAP, words};
-use crate::render::Style;
+use super::GAP;
 use crate::render::text::{brief, columns_of, visible};
+use crate::render::{Style, wrap};
 
 /// The last cell begins on the next line if its row leaves it less room than this.
 const MIN_ROOM: usize = 24;
@@ -39,11 +39,11 @@ impl<'s> StreamedRow<'s> {
         let Some(width) = self.style.width else { return format!("{}{text}\n", self.line) };
         let mut row = self.line;
         let mut column = columns_of(&row);
-        if column + columns_of(&text).min(MIN_ROOM).max(words::widest(&text)) > width {
+        if column + columns_of(&text).min(MIN_ROOM).max(wrap::widest_word_in_cell(&text)) > width {
             column = INDENT;
             row = format!("{}\n{:INDENT$}", row.trim_end(), "");
         }
-        row + &words::lines(&text, width.saturating_sub(column)).join(&format!("\n{:column$}", "")) + "\n"
+        row + &wrap::lines_in_cell(&text, width.saturating_sub(column)).join(&format!("\n{:column$}", "")) + "\n"
     }
 
     fn displayed(&self, text: &str) -> String {

@@ -11,9 +11,9 @@ use std::io::{self, Write};
 
 use comfy_table::{CellAlignment, ColumnConstraint, ContentArrangement, ContentLineStyle, Table, TableStyle, Width};
 
-use super::{Clip, Column, GAP, painted, push_gap, words};
+use super::{Clip, Column, GAP, painted, push_gap};
 use crate::render::text::columns_of;
-use crate::render::{Cell, Tone};
+use crate::render::{Cell, Tone, wrap};
 
 /// Separates the cells in comfy-table's lines. Cells cannot contain it, because control characters are escaped.
 const BORDER: char = '\x1f';
@@ -191,12 +191,12 @@ impl TerminalLayout {
         let mut text = cell.text.clone();
         push_gap(&mut text, cell, "", false);
         let mut start = format!("{:MOVED_CELL_INDENT$}{} ", "", painted(&label, Tone::Dim, color));
-        if column + words::widest(&text) > self.terminal_width {
+        if column + wrap::widest_word_in_cell(&text) > self.terminal_width {
             writeln!(out, "{}", start.trim_end())?;
             column = MOVED_CELL_INDENT + GAP.len();
             start = " ".repeat(column);
         }
-        for line in words::lines(&text, self.terminal_width.saturating_sub(column)) {
+        for line in wrap::lines_in_cell(&text, self.terminal_width.saturating_sub(column)) {
             writeln!(out, "{start}{}", painted(&line, cell.tone, color))?;
             start = " ".repeat(column);
         }
@@ -217,7 +217,7 @@ impl ShownColumn {
 
     fn has_room_for(&self, cell: &Cell) -> bool {
         let can_clip = self.clip.is_some() && self.width > 0;
-        can_clip || columns_of(&cell.text) <= self.width || words::widest(&cell.text) <= self.width
+        can_clip || columns_of(&cell.text) <= self.width || wrap::widest_word_in_cell(&cell.text) <= self.width
     }
 
     /// comfy-table itself would wrap at only one delimiter, and take quadratic time for a very long word.
@@ -225,7 +225,7 @@ impl ShownColumn {
         if columns_of(text) <= self.width {
             return text.to_owned();
         }
-        let mut lines = words::lines(text, self.width);
+        let mut lines = wrap::lines_in_cell(text, self.width);
         if let Some(clip) = self.clip {
             lines = lines.iter().map(|line| clip.apply(line, self.width)).collect();
         }
