@@ -150,3 +150,45 @@ impl<'de> Deserialize<'de> for ProblemRecord {
         StoredProblem::deserialize(deserializer).map(ProblemRecord::from)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::doctor::problems::facts::OtherTargets;
+    use crate::doctor::problems::samples::{EXIT, failure, moment};
+
+    /// Returns a problem that other runs share, because it then has other words once it has ended.
+    fn open_problem(end_of_stage: Option<Mark>) -> ProblemRecord {
+        let mut problem = failure("web", 100, "birch", EXIT, Vec::new());
+        let facts = Arc::make_mut(problem.links.facts.as_mut().unwrap());
+        facts.others = Some(OtherTargets { count: 2, are_runs: true, own_start: None });
+        facts.stages[0].until = end_of_stage;
+        problem
+    }
+
+    #[test]
+    fn a_row_that_ends_at_a_snapshot_keeps_its_open_words_only_if_a_stage_has_no_end() {
+        let end = moment(200).as_upper_bound();
+        for (end_of_stage, keeps_open_words) in [(None, true), (Some(end), false)] {
+            let open = open_problem(end_of_stage);
+            let closed = ProblemRecord { open: false, until: Some(end), ..open.clone() };
+            assert_ne!(open.text(), closed.text());
+            let expected = if keeps_open_words { open.text() } else { closed.text() };
+            assert_eq!(json!(closed.as_row())["text"], expected);
+        }
+    }
+
+    #[test]
+    fn an_empty_next_is_not_read_as_a_command() {
+        let command_of = |row: &Value| ProblemRecord::deserialize(row).unwrap().links.clues.next;
+        let mut row = json!(open_problem(None));
+        assert_eq!(row["next"], "");
+        assert_eq!(command_of(&row), None);
+        row["next"] = json!("raftscope audit");
+        assert_eq!(command_of(&row), Some(NextCommand::Released("raftscope audit".to_owned())));
+    }
+}

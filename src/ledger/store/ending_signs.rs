@@ -185,27 +185,39 @@ pub(crate) fn job_gone(
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
     use crate::cluster::acts::job_changes::JobChange;
     use crate::cluster::acts::{GroupCount, JobAction, JobEdit};
     use crate::ledger::Ledger;
 
-    /// The job is idle for this `reason` since entry 1, and entry 2 has the action and this outcome.
-    fn starts_job(reason: &str, action: &JobAction, outcome: &str) -> bool {
+    /// Returns a ledger whose entry 2 has this action on the job `web`, and this outcome.
+    fn ledger_with_act(action: &JobAction, outcome: &str) -> Ledger {
         let ledger = Ledger::temporary().unwrap();
         let conn = ledger.connection();
-        let health = "INSERT INTO health (idx, object_kind, namespace, object, condition, facts)
-                      VALUES (1, 'job', 'default', 'web', 'idle', ?)";
-        conn.execute(health, [json!({ "idle": { "reason": reason } }).to_string()]).unwrap();
         let entry =
             "INSERT INTO entry (idx, term, log_type, bytes, outcome, hash) VALUES (2, 1, 'LogCommand', 0, ?, '')";
         conn.execute(entry, [outcome]).unwrap();
         let event = "INSERT INTO event (idx, kind, namespace, job, text, scope, object_kind, verb, facts)
                      SELECT 2, '', 'default', 'web', '', 'cluster', 'job', key, json_object('details', json(value))
                        FROM json_each(?)";
-        conn.execute(event, [json!(action).to_string()]).unwrap();
+        // An action without details is a plain string.
+        let tagged = match json!(action) {
+            Value::String(verb) => json!({ verb: null }),
+            tagged => tagged,
+        };
+        conn.execute(event, [tagged.to_string()]).unwrap();
+        ledger
+    }
+
+    /// The job is idle for this `reason` since entry 1, and entry 2 has the action and this outcome.
+    fn starts_job(reason: &str, action: &JobAction, outcome: &str) -> bool {
+        let ledger = ledger_with_act(action, outcome);
+        let conn = ledger.connection();
+        let health = "INSERT INTO health (idx, object_kind, namespace, object, condition, facts)
+                      VALUES (1, 'job', 'default', 'web', 'idle', ?)";
+        conn.execute(health, [json!({ "idle": { "reason": reason } }).to_string()]).unwrap();
         conn.find_index(&JOB_STARTED, (1, "default", "web")).unwrap() == Some(Index(2))
     }
 
@@ -224,6 +236,18 @@ mod tests {
             assert!(starts_job("stopped", &action, "unknown"), "{action:?}");
             assert!(!starts_job("stopped", &action, "applied"), "{action:?}");
         }
+    }
+
+    #[test]
+    fn a_stop_or_a_purge_ends_a_problem_only_where_no_run_has_replayed_it() {
+        let stop = |action: &JobAction, outcome: &str| {
+            ledger_with_act(action, outcome).connection().find_index(&JOB_STOPPED, (1, "default", "web")).unwrap()
+        };
+        for action in [JobAction::Stopped, JobAction::Purged] {
+            assert_eq!(stop(&action, "unknown"), Some(Index(2)), "{action:?}");
+            assert_eq!(stop(&action, "applied"), None, "{action:?}");
+        }
+        assert_eq!(stop(&JobAction::Collected, "unknown"), None);
     }
 
     #[test]

@@ -88,6 +88,17 @@ fn a_problem_has_ended_at_the_entry_that_closes_it() {
     assert_eq!(problems, json!([["ash", false]]));
 }
 
+/// The two stages of this problem end at the entries 59 and 65.
+#[test]
+fn a_row_without_revisions_has_only_the_ends_of_stages_up_to_the_moment() {
+    let ledger = TestLedger::of_fixture(&fixture("reports/unhealthy-time-at-count/raft.tar.xz"));
+    ledger.query("INSERT INTO meta SELECT 'no_revisions_through', max(idx) FROM entry");
+    for (until, ends) in [("58", json!([null, null])), ("59", json!([59, null]))] {
+        let problem = ledger.answer(0, &["doctor", "--until", until, "--jq", ".problems[] | [.stages[].until.index]"]);
+        assert_eq!(problem.json(), ends, "at entry {until}");
+    }
+}
+
 #[test]
 fn an_ended_problem_no_longer_blames_its_update_once_another_job_has_the_same_error() {
     const ERROR: &str = "failed to launch command with executor: cannot allocate a cgroup";
