@@ -37,7 +37,7 @@ fn the_failures_of_a_system_job_need_no_right_to_read_nodes() {
     snapshot!(reproducible([
         cluster.run_line(1, "doctor --task-logs ingress"),
         cluster.run_line(1, "doctor --task-logs half"),
-        cluster.run_line(1, "doctor --task-logs -r --jq .problems[].text patch"),
+        cluster.run_line(1, "doctor --task-logs patch"),
         cluster.run_line(3, "doctor agent")
     ]));
 }
