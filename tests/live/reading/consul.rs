@@ -13,7 +13,7 @@ use crate::http;
 use crate::process::Ports;
 
 const SECOND: u64 = 1_000_000_000;
-const PASSES: &str = "; it passes its health checks";
+const PASSES: &str = "Checks: it passes its health checks";
 const CONSUL_ROOT: &str = "hush-consul-root";
 
 /// Each of these jobs has a failing check that deployments ignore.

@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 use regex_lite::{Captures, Regex};
 
 use super::facts::{job_key, printed_name, seconds};
+use super::listing::ListedProblem;
 use super::working::{Period, Stretch, WorkingCount, stretches};
 use super::{POST_MORTEMS, PostMortem};
 use crate::laws::support::answer::stdout_of;
@@ -207,8 +208,7 @@ struct ImpactRow {
     lengths: String,
 }
 
-fn impact_rows(case: &PostMortem) -> Vec<ImpactRow> {
-    let report = stdout_of(&["report", "--format", "markdown"], &case.path).replace('\\', "");
+fn impact_rows(report: &str) -> Vec<ImpactRow> {
     let table = report.lines().skip_while(|line| !line.starts_with("| Job | Fewest")).skip(2);
     let mut rows = Vec::new();
     for line in table.take_while(|line| line.starts_with('|')) {
@@ -223,11 +223,22 @@ fn impact_rows(case: &PostMortem) -> Vec<ImpactRow> {
     rows
 }
 
+/// A card leaves the time of a count out of its headline if the line `Since` has the same length. Returns the headline
+/// with that time, if the report has it so.
+fn headline_with_length(listed: &ListedProblem, report: &str) -> Option<String> {
+    let since = listed.details.iter().find_map(|line| line.strip_prefix("Since: "))?;
+    let (length, _) = since.split_once(" (")?.1.split_once(')')?;
+    let (count, rest) = listed.headline.split_at(COUNT.find(&listed.headline)?.end());
+    let headline = format!("{count} for {length}{rest}");
+    report.contains(&headline).then_some(headline)
+}
+
 fn check_post_mortem(case: &PostMortem, tally: &mut Tally) {
     if case.answer.problems.is_empty() {
         return;
     }
-    let rows = impact_rows(case);
+    let report = stdout_of(&["report", "--format", "markdown"], &case.path).replace('\\', "");
+    let rows = impact_rows(&report);
     for key in case.answer.problems.iter().filter_map(job_key).collect::<BTreeSet<_>>() {
         let Some(job) = case.facts.jobs.get(&key).filter(|job| job.is_long_running()) else { continue };
         let name = printed_name(&key);
@@ -239,7 +250,8 @@ fn check_post_mortem(case: &PostMortem, tally: &mut Tally) {
         }
         for listed in case.listed.iter().filter(|listed| listed.name == name) {
             if let Some(problem) = problems.iter().find(|problem| listed.has_period_of(problem)) {
-                judge.check_headline(problem, &listed.headline, tally);
+                let with_length = headline_with_length(listed, &report);
+                judge.check_headline(problem, with_length.as_ref().unwrap_or(&listed.headline), tally);
             }
         }
         for row in rows.iter().filter(|row| row.job == name) {
