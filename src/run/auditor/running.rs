@@ -2,7 +2,7 @@
 
 use super::older;
 use super::request::AuditRequest;
-use super::unfiltered::{RecordedFaults, UnfilteredAudit};
+use super::unfiltered::UnfilteredAudit;
 use crate::audit::answer::broken::BrokenCount;
 use crate::audit::answer::last_run::LastRun;
 use crate::audit::answer::summary::SummaryTracker;
@@ -73,7 +73,7 @@ impl<'a> Auditor<'a> {
         }
         let mut older = older::find(&mut results, &request, replay)?;
         let mut last_run = None;
-        let mut recorded_faults = None;
+        let mut ledger = None;
         if let Some(mut recorder) = recorder {
             if request.plan.fail_on == FailOn::New {
                 recorder.mark_known(&mut results.audited);
@@ -84,13 +84,7 @@ impl<'a> Auditor<'a> {
                 older: Some(&mut older),
                 ..FindingBatch::whole(&mut results.audited, &results.children)
             };
-            let ledger = recorder.finish_batch(replay.state(), batch, &mut notes)?;
-            // The ledger has supplied the beginnings of the faults that are older than this log.
-            let faults: Vec<_> =
-                results.audited.faults.iter().filter(|fault| fault.lacks_steps(&results.steps)).cloned().collect();
-            if !faults.is_empty() {
-                recorded_faults = Some(RecordedFaults { ledger, faults });
-            }
+            ledger = Some(recorder.finish_batch(replay.state(), batch, &mut notes)?);
         }
         // A ledger that took these findings has applied the copies already.
         older.apply(&mut results.audited.faults);
@@ -99,7 +93,7 @@ impl<'a> Auditor<'a> {
         whole.omissions = older.omissions;
         whole.job_summary = summary.and_then(|summary| summary.finish(replay));
         whole.last_run = last_run;
-        whole.recorded_faults = recorded_faults;
+        whole.ledger = ledger;
         Ok(whole)
     }
 

@@ -1,7 +1,5 @@
 //! An audit whose replay has run, and the last steps from there to its answer.
 
-use std::collections::HashSet;
-
 use super::request::AuditRequest;
 use crate::audit::AuditResults;
 use crate::audit::answer::AuditAnswer;
@@ -9,7 +7,6 @@ use crate::audit::answer::json_log::JsonLogScope;
 use crate::audit::answer::last_run::LastRun;
 use crate::audit::answer::summary::ExplainedSummary;
 use crate::audit::draft::DraftReport;
-use crate::audit::fault::Fault;
 use crate::audit::fault::negative::NegativeChildren;
 use crate::audit::fault::steps::FaultSteps;
 use crate::error::Error;
@@ -26,23 +23,8 @@ pub(crate) struct UnfilteredAudit {
     pub(super) omissions: Vec<String>,
     pub(super) job_summary: Option<ExplainedSummary>,
     pub(super) last_run: Option<LastRun>,
-    pub(super) recorded_faults: Option<RecordedFaults>,
-}
-
-/// The faults that are older than the audited log, and the ledger that has their earlier steps and findings.
-pub(super) struct RecordedFaults {
-    pub ledger: Ledger,
-    pub faults: Vec<Fault>,
-}
-
-impl RecordedFaults {
-    /// Adds the earlier steps and findings to an answer, for the jobs that its filter has left.
-    fn complete(mut self, answer: &mut AuditAnswer) -> Result<(), Error> {
-        let jobs: HashSet<_> = answer.report.faults.iter().map(Fault::key).collect();
-        self.faults.retain(|fault| jobs.contains(&fault.key()));
-        answer.steps.extend(self.ledger.fault_steps(self.faults, answer.reached)?);
-        Ok(())
-    }
+    /// The ledger that the audit has written. It has the past of the faults that are older than the log.
+    pub(super) ledger: Option<Ledger>,
 }
 
 impl UnfilteredAudit {
@@ -58,7 +40,7 @@ impl UnfilteredAudit {
             omissions: Vec::new(),
             job_summary: None,
             last_run: None,
-            recorded_faults: None,
+            ledger: None,
         }
     }
 
@@ -69,12 +51,13 @@ impl UnfilteredAudit {
         if let Some(doubt) = json_log.doubt(filter) {
             self.draft.doubts.push(doubt);
         }
-        let recorded_faults = self.recorded_faults.take();
+        let ledger = self.ledger.take();
         let mut answer = self.into_brief_answer(request, replay)?;
-        if let Some(recorded_faults) = recorded_faults
+        if let Some(ledger) = ledger
             && (request.describes_faults)(answer.report.verdict)
         {
-            recorded_faults.complete(&mut answer)?;
+            let older = answer.report.faults.iter().filter(|fault| fault.lacks_steps(&answer.steps)).cloned().collect();
+            answer.steps.extend(ledger.fault_steps(older, answer.reached)?);
         }
 
         let AuditAnswer { report, scope, .. } = &mut answer;

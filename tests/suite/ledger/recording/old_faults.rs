@@ -14,7 +14,11 @@ use serde_json::{Value, json};
 
 use super::TestLedger;
 use super::stepping::{HeardFindings, record_in_steps};
+use crate::support::archives::unpack_into;
 use crate::support::commands::{fixture, run_to};
+use crate::support::synth::bolt::{Db, Transaction};
+use crate::support::synth::put;
+use crate::support::typed_log::{self, TypedLog};
 use crate::support::{cases, recordings, sampling};
 
 pub const RULES: &str = "1.11.3";
@@ -98,7 +102,7 @@ fn many_causes_parents_and_healed_faults_cost_no_more_for_each_entry() {
     }
 }
 
-/// A run fails if it reads the malformed finding, so its exit code shows which rows it has read.
+/// A run exits with 2 if it reads the malformed finding, so its exit code shows which rows it has read.
 #[test]
 fn earlier_findings_are_read_only_for_the_faults_that_an_answer_describes() {
     let [older, newer] =
@@ -118,6 +122,34 @@ fn earlier_findings_are_read_only_for_the_faults_that_an_answer_describes() {
     run_audit(0, &["--quiet", "--fail-on", "new", "--allow-incomplete"]);
     // A quiet run that fails does describe its faults.
     run_audit(2, &["--quiet"]);
+}
+
+/// A reconcile would count the new child for both parents, which only the trial at the end of the audit finds out.
+#[test]
+fn a_fault_that_is_older_than_the_log_gets_the_repair_that_was_tried() {
+    let copy = |name: &str| fixture(&format!("reports/cause-from-older-copy-not-stored/{name}.tar.xz"));
+    let ledger = TestLedger::new();
+    unpack_into(copy("newer"), &ledger.dir);
+    let newer = ledger.dir.path().join("raft");
+    let mut namesakes = [typed_log::at(125, typed_log::parent("etl")), typed_log::launch("etl", 1)];
+    for entry in &mut namesakes {
+        entry["AppendedAt"] = json!("2027-01-02T20:02:00Z");
+        entry["Body"]["Namespace"] = json!("prod");
+        entry["Body"]["Job"]["Namespace"] = json!("prod");
+    }
+    let mut transaction = Transaction::default();
+    for entry in TypedLog::new(namesakes).entries() {
+        put(&mut transaction, &entry);
+    }
+    Db::open(&newer.join("raft.db")).unwrap().commit(transaction).unwrap();
+    let newer = newer.to_str().unwrap();
+
+    let remedy = &run_to(1, &["audit", "--json", newer]).json()["faults"][0]["remedy"];
+    assert_eq!(remedy["checked"], "does_not_repair");
+    let repair = |text: &str| text.lines().find_map(|line| Some(line.split_once("Repair: ")?.1.to_owned()));
+    let without_ledger = repair(&run_to(1, &["audit", newer]).stdout).unwrap();
+    ledger.add(&[&copy("older")]);
+    assert_eq!(repair(&ledger.add(&[newer]).stdout), Some(without_ledger));
 }
 
 #[test]
