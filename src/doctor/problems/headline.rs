@@ -119,7 +119,8 @@ impl Problem {
                 headline.time_of_count = if unknown_time.is_none() { time_of_count } else { None };
                 let longer_time = self.longer_downtime(working_count).or_else(|| self.longer_shortfall(working_count));
                 headline.harm = remarks + &unknown_time.unwrap_or_default() + &longer_time.unwrap_or_default();
-                // If the absence has ended before the problem, only the reason says so.
+                // The headline has the problem's tense. If the absence has ended while the problem is open, the reason
+                // must state it again in the past tense.
                 let has_symptom_in_headline = absence.is_some_and(|lead| lead.until.is_none() == self.open);
                 return Account { headline, reason: Some(sentence), has_symptom_in_headline };
             }

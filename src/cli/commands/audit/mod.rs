@@ -128,7 +128,7 @@ impl AuditCommand {
         reporter.is_quiet() && self.output.style.format == Format::Table && source.passes(verdict)
     }
 
-    /// Returns true if the answer for a log will have a card for a fault, with its table of entries.
+    /// Returns true if an answer with this verdict prints its faults as cards, with their tables of entries.
     fn describes_faults(&self, verdict: Verdict, source: &EvidenceSource, reporter: &Reporter) -> bool {
         self.output.style.format == Format::Table
             && self.selection.limit != Some(0)
