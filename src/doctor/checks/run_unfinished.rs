@@ -39,7 +39,12 @@ impl Check for RunUnfinished {
                 collected::diagnose(end, RunUnfinished { outcome: end.outcome.clone(), may_run_again })
             });
         }
-        Self::job(job?)
+        let job = job?;
+        let diagnosis = Self::job(job);
+        if diagnosis.is_none() {
+            collected::depend_on_summary(job);
+        }
+        diagnosis
     }
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::{all_problems, list, names, printed, problem, sentences};
 use crate::follow::recordings::Playback;
-use crate::support::commands::run_to;
+use crate::support::commands::{fixture, run_to};
 use crate::support::story::{Story, batch};
 use crate::support::synth::history::{Entry, LogType};
 use crate::support::synth::server::{Backend, StandInServer};
@@ -51,6 +51,21 @@ fn a_backup_shows_failures_by_the_traces_that_a_collection_has_left() {
     found.sort();
     assert_eq!(found, ["deployment_failed shop", "run_unfinished patch"]);
     snapshot!(printed("doctor upgrade", backup));
+}
+
+#[test]
+fn a_state_without_summaries_gives_no_all_clear_for_a_batch_job() {
+    let backup = fixture("reports/collected-failures/backup.snap");
+    let mut print = run_to(0, &["state", "--json", &backup]).json();
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("state.json");
+    let ask = |code, print: &Value| {
+        std::fs::write(&path, print.to_string()).unwrap();
+        run_to(code, &["doctor", "--json", "patch", path.to_str().unwrap()]).json()
+    };
+    assert_eq!(ask(1, &print)["problems"][0]["check"], "run_unfinished");
+    print.as_object_mut().unwrap().remove("JobSummaries");
+    assert_eq!(ask(3, &print)["coverage"]["answered"], false);
 }
 
 #[test]

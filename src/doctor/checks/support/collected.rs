@@ -2,8 +2,10 @@
 
 use crate::cluster::health::runs::RunEnd;
 use crate::cluster::health::thresholds::COLLECTED_JOB_MEMORY;
+use crate::cluster::model::statuses::HasJobType;
 use crate::doctor::checks::answer::diagnosis::Diagnosis;
 use crate::doctor::checks::{CheckedObject, Symptom};
+use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::types::effect::SymptomEffect;
 
@@ -20,6 +22,15 @@ pub fn end_of<'e>(object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Op
         return None;
     }
     Some(&run.end)
+}
+
+/// Records that only the summary of a batch job can rule out a collected failure. Evidence without that summary then
+/// gives no all-clear.
+pub fn depend_on_summary(job: &CheckedJob<'_>) {
+    if job.row.job_type().is_batch() && job.traces().groups().next().is_some() {
+        // The lookup records a gap if the evidence may lack the row.
+        job.cluster.state.summary(&job.row.key);
+    }
 }
 
 pub fn diagnose<'e>(end: &RunEnd, symptom: impl Into<Symptom>) -> Diagnosis<'e> {
