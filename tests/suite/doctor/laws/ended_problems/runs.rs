@@ -59,8 +59,10 @@ impl RunState {
 
     fn allows(self, verdict: &str) -> bool {
         let says_any = |phrases: &[&str]| phrases.iter().any(|phrase| verdict.contains(phrase));
+        // A fact below the headline can say that a task has ended, while its allocation still runs.
+        let has_ended = verdict.lines().next().is_some_and(|headline| headline.contains("has ended"));
         match self {
-            RunState::Running => !says_any(&["has finished", "has ended", "did not complete"]),
+            RunState::Running => !has_ended && !says_any(&["has finished", "did not complete"]),
             RunState::Succeeded => says_any(&["succeeded"]),
             RunState::Revived => !says_any(&["has not finished", "is starting", "did not complete"]),
             RunState::Failed => !says_any(&["succeeded", "has been running", "is starting", "no allocation shows"]),
