@@ -69,6 +69,7 @@ fn the_three_harmful_incidents_of_a_hundred_nodes_are_three_pages_also_under_the
     let pages = r#"label_replace(raftscope_error_start_index, "incident", "$1", "page", "(.+)")"#;
     for (rules, ids, labels) in [
         ("deploy/prometheus/raftscope.rules.yml", pages, "incident, namespace"),
+        ("fixtures/released/0.11.0.rules.yml", pages, "incident, namespace"),
         ("fixtures/released/58ecb226.rules.yml", pages, "incident, namespace"),
         ("fixtures/released/11beb42a.rules.yml", pages, "incident, namespace"),
         ("fixtures/released/174e3611.rules.yml", pages, "incident"),

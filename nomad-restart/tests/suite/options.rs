@@ -103,12 +103,13 @@ fn a_clock_that_is_ahead_displaces_no_driver() {
 }
 
 /// Each of these releases wrote its record on a real server, when it was interrupted at the second of three allocations.
-const RELEASED_RECORDS: [&str; 5] = [
+const RELEASED_RECORDS: [&str; 6] = [
     include_str!("record-db9b751.json"),
     include_str!("record-1ba3880.json"),
     include_str!("record-0e718cc9.json"),
     include_str!("record-08202f51.json"),
     include_str!("record-0d52e559.json"),
+    include_str!("record-0.11.0.json"),
 ];
 
 /// Runs a test on all released records at once, because each restart waits for several seconds.

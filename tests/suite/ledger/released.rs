@@ -19,7 +19,7 @@ use crate::support::synth::put;
 use crate::support::transcript::snapshot;
 
 /// The released schemas. The last one can be today's, which needs no migration.
-const SCHEMAS: [i64; 11] = [4, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16];
+const SCHEMAS: [i64; 12] = [4, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17];
 
 /// The names of the ledgers that date back to the first release, and the logs they were written from.
 const FIRST_LOGS: [(&str, &str); 2] =
@@ -225,6 +225,12 @@ fn schema_15_keeps_its_views_acts_and_ids() {
 #[ignore = "runs in CI"]
 fn schema_16_keeps_its_views_acts_and_ids() {
     assert_keeps_views_acts_and_ids(16);
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn schema_17_keeps_its_views_acts_and_ids() {
+    assert_keeps_views_acts_and_ids(17);
 }
 
 #[test]
