@@ -1,6 +1,6 @@
 //! `state` and `timeline` never give different counts for one entry without saying that one is older.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::support::commands::run;
 use crate::support::dice::{Dice, seed};
@@ -49,6 +49,15 @@ fn holds_after_a_hole() {
     for has_snapshot in [false, true] {
         try_law(&log, 100, 380, has_snapshot, 1);
     }
+}
+
+/// Only the plan in entry 567 shows that entry 566 has created its child.
+#[test]
+fn a_later_entry_proves_the_counts_without_a_snapshot() {
+    let part = RecordedLog::open("compacted/parts/random.tar.xz").part(|index| index != 195 && index <= 567, &[]);
+    let children = json!({"Pending": 1, "Running": 1, "Dead": 0});
+    let row = json!({"index": 566, "namespace": "default", "job": "etl-2", "children": children});
+    assert!(has_counts_of(&row, &["--allow-incomplete"], part.path().to_str().unwrap()));
 }
 
 #[test]

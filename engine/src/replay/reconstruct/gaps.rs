@@ -15,11 +15,14 @@ pub(super) struct UnreplayedRange {
     pub has_snapshot: bool,
 }
 
-/// Returns the ranges in order. `last` is the last entry of the replay, which shortens only a range without a snapshot.
+/// Returns the ranges that begin up to `last`, the last entry of the replay, in order. A range can go on after `last`,
+/// because a later entry can prove what an earlier one did.
 pub(super) fn unreplayed_ranges(holdings: &Holdings, base: Base, last: Index) -> Vec<UnreplayedRange> {
-    let Some((first, _)) = holdings.bounds else { return Vec::new() };
+    let Some((first, newest)) = holdings.bounds else { return Vec::new() };
+    // A followed log can have grown since its bounds were read.
+    let end = newest.max(last);
     if let Base::Nothing(_) = base {
-        return vec![UnreplayedRange { entries: first..=last, has_snapshot: false }];
+        return vec![UnreplayedRange { entries: first..=end, has_snapshot: false }];
     }
     let mut ranges = Vec::new();
     let mut next = first;
@@ -30,7 +33,7 @@ pub(super) fn unreplayed_ranges(holdings: &Holdings, base: Base, last: Index) ->
     let mut state = base.index();
     while let Some(hole) = next_hole(holdings, state).filter(|hole| *hole.start() <= last) {
         let Some(&snapshot) = holdings.snapshots.iter().find(|snapshot| *snapshot >= hole.end()) else {
-            ranges.push(UnreplayedRange { entries: *hole.start()..=last, has_snapshot: false });
+            ranges.push(UnreplayedRange { entries: *hole.start()..=end, has_snapshot: false });
             break;
         };
         ranges.push(UnreplayedRange { entries: *hole.start()..=snapshot, has_snapshot: true });
