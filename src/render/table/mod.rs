@@ -43,17 +43,19 @@ pub struct Heading {
     pub is_spare: bool,
 }
 
-#[doc(hidden)]
 impl Heading {
+    #[doc(hidden)]
     pub const fn text(text: &'static str) -> Self {
         Heading { text, is_number: false, is_spare: false }
     }
 
+    #[doc(hidden)]
     pub const fn number(text: &'static str) -> Self {
         Heading { text, is_number: true, is_spare: false }
     }
 
     /// Lets a narrow terminal leave the column out.
+    #[doc(hidden)]
     pub const fn spare(self) -> Self {
         Heading { is_spare: true, ..self }
     }
