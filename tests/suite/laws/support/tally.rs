@@ -62,6 +62,7 @@ impl Tally {
     }
 
     /// Counts a comparison that has found nothing wrong.
+    #[cfg(all(target_os = "linux", feature = "live", feature = "parquet"))]
     pub fn count_comparison(&mut self) {
         self.check(WHOLE_LAW, true, String::new);
     }
