@@ -106,8 +106,15 @@ fn check_denials(trial: &mut Trial<'_>, part: &Output, whole: &Output) {
         let is_reserved = RESERVATIONS.iter().any(|word| line.contains(word));
         let denies = line.split(". ").any(|sentence| is_denial(sentence) && !known.contains(sentence));
         let complaint = format!("this denies what is only hidden: {line}");
-        trial.tally.require(is_reserved || !denies, &complaint, &[&part.line, &whole.line]);
+        let holds = is_reserved || !denies || is_warning_about_evidence(trial, line);
+        trial.tally.require(holds, &complaint, &[&part.line, &whole.line]);
     }
+}
+
+/// Returns true if an audit without any filter gives this warning too. `doctor` prints such a warning only if it does
+/// not list the problem that says the same.
+fn is_warning_about_evidence(trial: &Trial<'_>, line: &str) -> bool {
+    line.starts_with("warning: ") && trial.output("audit").stderr.lines().any(|warning| warning == line)
 }
 
 fn is_denial(sentence: &str) -> bool {
