@@ -168,8 +168,9 @@ impl Selection {
         self.narrow_to_subject(name, lookup)
     }
 
-    /// Looks up the name before PATH, the sender, and the names of nodes in the filter.
+    /// Checks the filter, and looks up the names of its nodes and the name before PATH.
     pub(super) fn look_up_in_ledger(&self, ledger: &LedgerFile) -> Result<(), CommandError> {
+        ledger.check_filter(&self.filter)?;
         if !self.filter.node_names().is_empty() {
             for node in &ledger.nodes()? {
                 self.filter.learn_subject(node);
@@ -177,9 +178,6 @@ impl Selection {
         }
         if self.is_history {
             return Ok(());
-        }
-        if let Some(token) = self.token() {
-            ledger.find_token(token)?;
         }
         match &self.name {
             Some(name) => self.narrow_to_subject(name, name.find_in_ledger(self.namespace(), ledger)),

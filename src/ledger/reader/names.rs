@@ -2,10 +2,11 @@
 
 use super::{LedgerFile, LedgerSpan};
 use crate::cluster::acts::senders::{Namesakes, Sender};
-use crate::cluster::acts::{Act, Action, ClusterAction, JobFact, Stamp, Subject};
+use crate::cluster::acts::{Act, Action, ClusterAction, Stamp, Subject};
 use crate::cluster::words::Event;
 use crate::error::Error;
 use crate::fsm::id::Id;
+use crate::ledger::store::name_lists::NameList;
 use crate::ledger::{LedgerError, store};
 use crate::query::filter::Filter;
 use crate::query::history::search::Search;
@@ -67,18 +68,13 @@ impl LedgerFile {
         Ok(())
     }
 
-    /// Refuses a filter whose job, namespace, index or term is nowhere in the ledger. A typo must not look like a clean
-    /// result.
+    /// Refuses a filter whose job, namespace, node, sender, index or term is nowhere in the ledger. A typo must not look
+    /// like a clean result.
     #[doc(hidden)]
     pub fn check_filter(&self, filter: &Filter) -> Result<(), Error> {
         let (index, term) = self.last_position()?;
-        let jobs = if filter.without_subject().needs_jobs() { self.job_facts()? } else { Vec::new() };
-        filter.check_stored(jobs, index, term)
-    }
-
-    /// Returns every job and namespace that the ledger has had, as a filter sees them.
-    pub(super) fn job_facts(&self) -> Result<Vec<JobFact<'static>>, LedgerError> {
-        self.query(store::targets::job_facts)
+        let lists = NameList::ALL.into_iter().map(|list| Ok(self.query(|conn| list.read(conn))?));
+        filter.check_stored(index, term, lists)
     }
 
     /// Returns each node under each of its names.

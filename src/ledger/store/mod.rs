@@ -18,6 +18,7 @@
 //! | `state_rows` | It ends the jobs and counts that a snapshot lacks. |
 //! | `times` | It finds the time of an entry, and the entry at a time. |
 //! | `targets` | It lists the jobs, nodes and other objects that a user can name. |
+//! | `name_lists` | It lists the names that a filter is checked against. |
 //! | `ending_signs` | It searches for the evidence that ends a problem. |
 //! | `tables` | It lists what a removal of entries and the retention do to each table. |
 //! | `row_changes` | It writes only those faults and findings that have changed. |
@@ -42,6 +43,7 @@ pub(crate) mod job_ids;
 pub(crate) mod job_row;
 pub(crate) mod meta;
 pub(crate) mod name;
+pub(crate) mod name_lists;
 pub(crate) mod problem;
 pub(crate) mod problem_revision;
 pub(crate) mod restart_write;

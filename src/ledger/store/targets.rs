@@ -7,7 +7,6 @@ use rusqlite::{Connection, Params, Result};
 use super::name;
 use super::sql::{CachedQueries, ReadColumns, values};
 use crate::cluster::acts::{Target, TargetKind};
-use crate::query::filter::JobFact;
 use crate::types::{ChildId, LaunchKind};
 
 /// A search stops after this many IDs with the same beginning, which are enough to show that it is ambiguous.
@@ -94,16 +93,4 @@ pub(crate) fn unnamed(conn: &Connection, text: &str) -> Result<Vec<Target>> {
         }
     }
     Ok(targets)
-}
-
-/// Returns every job and namespace that the ledger has had, as a filter sees them.
-pub(crate) fn job_facts(conn: &Connection) -> Result<Vec<JobFact<'static>>> {
-    let sql = "SELECT namespace, job, parent FROM job_row
-               UNION SELECT namespace, parent, parent FROM count_row WHERE pending OR running OR dead
-               UNION SELECT namespace, object, NULL FROM name WHERE object_kind = 'job'
-               UNION SELECT object, NULL, NULL FROM name WHERE object_kind = 'namespace'";
-    conn.rows(sql, [], |row| {
-        let text = |column: usize| row.get::<_, Option<String>>(column).map(|text| text.map(Into::into));
-        Ok(JobFact { namespace: text(0)?, job: text(1)?, parent: text(2)?, status: None })
-    })
 }

@@ -10,6 +10,7 @@ use std::ops::ControlFlow;
 use super::parse::list_advice;
 use super::senders::{KnownSecret, TOKEN_BOOTSTRAP, TOKEN_UPSERT, identity_name};
 use super::{Condition, EntryType, Facts, Filter, JobFact, Key, Value, carried};
+use crate::cluster::acts::senders::TokenOwner;
 use crate::cluster::acts::{decode, senders};
 use crate::cluster::coverage::of_unknown_name;
 use crate::entry::body::acl::TokenNames;
@@ -36,6 +37,18 @@ const TOKEN_FIELDS: [&str; 3] = ["AccessorID", "Name", "SecretID"];
 /// A token without a name goes by its accessor.
 fn names_token(value: &Value, [accessor, name, _]: &SenderToken) -> bool {
     value.fits_sender(if name.is_empty() { accessor } else { name }, Some(accessor))
+}
+
+/// Something that a ledger has had, and that a filter can name.
+pub(crate) enum StoredName {
+    /// A job, or only a namespace.
+    Job(JobFact<'static>),
+    Node {
+        id: String,
+        name: String,
+    },
+    /// Only a token has an accessor.
+    Sender(TokenOwner),
 }
 
 /// A value of the filter that has not appeared in the evidence so far.
@@ -92,6 +105,19 @@ impl UnseenValue<'_> {
         !facts.jobs.iter().any(|job| key.fits_job(self.value, job))
             && self.is_still_missing(key.of_row(facts).iter().map(|text| &**text).chain(jobs))
     }
+
+    fn is_other_than(&mut self, stored: &StoredName) -> bool {
+        match (stored, self.condition.key) {
+            (StoredName::Job(job), key) => !key.fits_job(self.value, job) && self.is_still_missing(key.of_job(job)),
+            (StoredName::Node { id, name }, Key::Node) => {
+                self.is_still_missing([&**id, &name.to_ascii_lowercase()].into_iter().filter(|text| !text.is_empty()))
+            }
+            (StoredName::Sender(owner), Key::By) => {
+                !self.value.fits_sender(owner.shown(), Some(&owner.accessor)) && self.is_still_missing([owner.shown()])
+            }
+            _ => true,
+        }
+    }
 }
 
 impl Filter {
@@ -125,12 +151,23 @@ impl Filter {
         self.check_names(evidence)
     }
 
-    /// Does what [`Filter::check`] does, for the counts in a ledger, which has these jobs and ends at this entry.
-    pub(crate) fn check_stored(&self, jobs: Vec<JobFact<'_>>, index: Index, term: Term) -> Result<(), Error> {
+    /// Does what [`Filter::check`] does, for a ledger that ends at this entry. It takes lists of the ledger's names
+    /// only until it has found every value.
+    pub(crate) fn check_stored(
+        &self,
+        index: Index,
+        term: Term,
+        mut lists: impl Iterator<Item = Result<Vec<StoredName>, Error>>,
+    ) -> Result<(), Error> {
         self.check_numbers(index, term)?;
-        let facts = Facts { jobs, ..Facts::of(index, term, EntryType::Snapshot) };
         let mut unseen = self.unseen();
-        unseen.retain_mut(|unseen| unseen.is_missing_in(&facts));
+        // A ledger lacks most allocations, evaluations and deployments, so an unknown ID need not be a typo.
+        unseen.retain(|unseen| !matches!(unseen.condition.key, Key::Alloc | Key::Eval | Key::Deployment));
+        while !unseen.is_empty()
+            && let Some(names) = lists.next().transpose()?
+        {
+            unseen.retain_mut(|unseen| names.iter().all(|name| unseen.is_other_than(name)));
+        }
         match unseen.first() {
             Some(missing) => Err(Error::Usage(missing.error_message(""))),
             None => Ok(()),

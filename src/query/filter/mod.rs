@@ -41,6 +41,7 @@ mod tests;
 #[doc(hidden)]
 pub use crate::cluster::acts::senders::TOKENLESS_SENDERS;
 pub use crate::cluster::acts::{EntryType, Facts, JobFact, carried};
+pub(crate) use known::StoredName;
 pub use parse::StatusOwner;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

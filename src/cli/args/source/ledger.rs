@@ -75,6 +75,5 @@ pub fn asked_counts<'l>(
     flags: &ReplayFlags,
     reporter: &Reporter,
 ) -> Result<Option<StoredCounts<'l>>, CommandError> {
-    ledger.check_filter(&selection.filter)?;
     Ok(ledger.counts(&committed(ledger, selection.range, flags, reporter)?, reporter)?)
 }
