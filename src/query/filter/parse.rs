@@ -63,15 +63,18 @@ fn condition(given: &str, types: &MessageTypes) -> Result<(Key, bool, Vec<Value>
     };
     let (name, negated) = name.strip_suffix('!').map_or((name, false), |name| (name, true));
     let name = name.trim();
-    if value.starts_with('=') {
-        return Err(format!("write one `=`, as in {name}={}", value.trim_start_matches('=').trim_start()));
-    }
     let Ok(key) = Key::from_str(name, true) else {
         let names: Vec<String> = Key::value_variants().iter().map(|key| key.name()).collect();
         let hint = suggest::hint(name, names.iter().map(String::as_str));
         let hint = if hint.is_empty() { format!("; there are {}", names.join(", ")) } else { hint };
         return Err(format!("there is no key `{name}`{hint}"));
     };
+    // A name can begin with `=`. If `==` was a typo, `Filter::check` finds no such name, and suggests the right one.
+    let is_checked_name = !negated && matches!(key, Key::Parent | Key::Job | Key::By);
+    if value.starts_with('=') && !is_checked_name {
+        let sign = if negated { "!=" } else { "=" };
+        return Err(format!("write one `=`, as in {name}{sign}{}", value.trim_start_matches('=').trim_start()));
+    }
     let trimmed = value.trim();
     let values = match key {
         Key::Type => type_values(trimmed, types)?,

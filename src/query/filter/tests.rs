@@ -125,12 +125,19 @@ fn a_body_is_needed_only_where_index_term_and_type_do_not_decide() {
 }
 
 #[test]
+fn a_name_can_begin_with_an_equals_sign() {
+    assert!(passes(&["parent==p"], &register(vec![job("default", "=p/periodic-1", "=p", "")])));
+    assert!(!passes(&["parent==p"], &register(vec![job("default", "p/periodic-1", "p", "")])));
+}
+
+#[test]
 fn invalid_filter_gets_advice() {
     assert_eq!(refused("parnet=x"), "--filter parnet=x: there is no key `parnet`; did you mean `parent`?");
     assert!(refused("type=JobRegistr").contains("`JobRegister`"));
     assert!(refused("type=200").contains("from 0 to 127"));
     assert!(refused("parent").contains("KEY=VALUE"));
-    assert!(refused("parent==x").contains("parent=x"));
+    assert!(refused("status==dead").contains("status=dead"));
+    assert!(refused("parent!==x").contains("parent!=x"));
     assert!(refused("term=x").contains("number"));
     assert!(refused("index=5-9").contains("5..9"));
     assert!(refused("index=9..5").contains("5..9"));
