@@ -66,7 +66,7 @@ impl DraftReport {
         let earlier_damage = findings.iter().find(|finding| finding.is_about_evidence() && finding.at.index < from);
         let has_earlier_damage = earlier_damage.is_some();
         if let Some(finding) = earlier_damage {
-            let kind = finding.kind.name().replace('_', " ");
+            let kind = finding.kind.words();
             let index = finding.at.index;
             notes.warn(format!("{kind} at index {index}, before the range: a fault in the range could hide behind it"));
         }

@@ -83,6 +83,11 @@ impl FindingKind {
             _ => Severity::Error,
         }
     }
+
+    /// Returns the name as a sentence has it, with spaces between its words.
+    pub(super) fn words(self) -> String {
+        self.name().replace('_', " ")
+    }
 }
 
 finding_enum! { Severity { Note = "note", Warning = "warning", Error = "error", } }

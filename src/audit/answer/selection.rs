@@ -75,7 +75,7 @@ impl AuditPlan<'_> {
         if let Some(finding) =
             report.findings.iter().find(|finding| finding.is_about_evidence() && !self.selects_row(finding, last))
         {
-            let kind = finding.kind.name().replace('_', " ");
+            let kind = finding.kind.words();
             notes.warn(format!(
                 "{kind} at index {}, outside the filter: a matching fault could hide behind it",
                 finding.at.index

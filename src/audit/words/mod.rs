@@ -191,7 +191,7 @@ fn named_finding_prose(finding: &Finding, names: &JobNames) -> Prose {
     let what = match (finding.counter, &finding.detail) {
         (Some(counter), _) => format!("{group}{counter} is {}", first_count(finding)),
         (None, Some(detail)) => detail.clone(),
-        (None, None) => finding.kind.name().replace('_', " "),
+        (None, None) => finding.kind.words(),
     };
     let cause = finding.cause.as_ref().map(|cause| format!(". {}", cause.detail)).unwrap_or_default();
     let symptom = entries.then(format!(": {}{what}", job.unwrap_or_default()));

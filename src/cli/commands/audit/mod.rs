@@ -73,8 +73,7 @@ impl AuditCommand {
 
         self.warn_of_omissions(answer.scoped_verdict(), reporter);
         self.apply_limit(&mut answer, reporter);
-        let is_silent = self.is_quiet_success(verdict, source, reporter) && preview.is_none();
-        if is_silent {
+        if self.is_silent(verdict, preview.is_some(), source, reporter) {
             for warning in answer.faults_between_runs() {
                 reporter.warn_always(&warning);
             }
@@ -124,15 +123,15 @@ impl AuditCommand {
     }
 
     /// Returns true if `--quiet` hides the text of an audit with this verdict. A preview is printed anyway.
-    fn is_quiet_success(&self, verdict: Verdict, source: &EvidenceSource, reporter: &Reporter) -> bool {
-        reporter.is_quiet() && self.output.style.format == Format::Table && source.passes(verdict)
+    fn is_silent(&self, verdict: Verdict, has_preview: bool, source: &EvidenceSource, reporter: &Reporter) -> bool {
+        reporter.is_quiet() && self.output.style.format == Format::Table && source.passes(verdict) && !has_preview
     }
 
     /// Returns true if an answer with this verdict prints its faults as cards, with their tables of entries.
     fn describes_faults(&self, verdict: Verdict, source: &EvidenceSource, reporter: &Reporter) -> bool {
         self.output.style.format == Format::Table
             && self.selection.limit != Some(0)
-            && (self.old.preview_reconcile || !self.is_quiet_success(verdict, source, reporter))
+            && !self.is_silent(verdict, self.old.preview_reconcile, source, reporter)
     }
 
     fn ledger_reporter(&self, reporter: &Reporter) -> Reporter {
