@@ -168,9 +168,8 @@ impl Selection {
         self.narrow_to_subject(name, lookup)
     }
 
-    /// Checks the filter, and looks up the names of its nodes and the name before PATH.
+    /// Looks up the name before PATH, and the names of nodes in the filter.
     pub(super) fn look_up_in_ledger(&self, ledger: &LedgerFile) -> Result<(), CommandError> {
-        ledger.check_filter(&self.filter)?;
         if !self.filter.node_names().is_empty() {
             for node in &ledger.nodes()? {
                 self.filter.learn_subject(node);

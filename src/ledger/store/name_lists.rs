@@ -1,4 +1,4 @@
-//! Lists the jobs, namespaces, nodes and senders that a ledger has had, so that a typo in a filter can be refused.
+//! Lists the jobs, namespaces, nodes and senders that a ledger has, so that a typo in a filter can be refused.
 
 use rusqlite::{Connection, Result};
 
@@ -22,19 +22,26 @@ impl NameList {
     /// The query selects the kind, the namespace, the ID, and a job's parent or the name of a node or sender.
     fn sql(self) -> &'static str {
         match self {
+            // Every cluster has the namespace `default`, even if no entry mentions it.
             Self::Names => {
                 "SELECT object_kind, namespace, object, nullif(name, '') FROM name
                   WHERE object_kind IN ('job', 'node', 'token')
                  UNION SELECT 'job', object, NULL, NULL FROM name WHERE object_kind = 'namespace'
+                 UNION SELECT 'job', 'default', NULL, NULL
                  UNION SELECT 'token', NULL, accessor, name FROM token"
             }
             Self::Counts => {
                 "SELECT 'job', namespace, job, parent FROM job_row
                  UNION SELECT 'job', namespace, parent, parent FROM count_row WHERE pending OR running OR dead"
             }
+            // An open problem can outlast all other rows of its job.
             Self::Problems => {
-                "SELECT 'node', NULL, node.value, iif(problem.json ->> 'object_kind' = 'node', problem.object, NULL)
-                   FROM problem, json_each(problem.json, '$.evidence.nodes') AS node
+                "SELECT 'job', namespace, iif(json ->> 'object_kind' = 'job', object, NULL), NULL FROM problem
+                 UNION SELECT 'job', problem.namespace, child.value, problem.object
+                         FROM problem, json_each(problem.json, '$.evidence.jobs') AS child
+                 UNION SELECT 'node', NULL, node.value,
+                              iif(problem.json ->> 'object_kind' = 'node', problem.object, NULL)
+                         FROM problem, json_each(problem.json, '$.evidence.nodes') AS node
                  UNION SELECT 'token', NULL, json ->> '$.cause.accessor', cause_by FROM problem
                         WHERE cause_by NOT NULL"
             }

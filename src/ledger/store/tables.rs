@@ -203,9 +203,10 @@ const TABLES: &[Table] = &[
         name: "name",
         removal: Removal::Keep,
         retention: &[
-            // A name goes with the last act that mentions it. SQLite needs each statement to use the parameter.
+            // A name goes with the last act that mentions it, but a node or a namespace can exist without any act.
+            // SQLite needs each statement to use the parameter.
             Expiry::Run(
-                "DELETE FROM name WHERE ?1 > 0 AND object_kind != 'node'
+                "DELETE FROM name WHERE ?1 > 0 AND object_kind NOT IN ('node', 'namespace')
                     AND NOT EXISTS (SELECT 1 FROM event WHERE job = name.object)
                     AND NOT EXISTS (SELECT 1 FROM event WHERE object = name.object)
                     AND NOT EXISTS (SELECT 1 FROM event WHERE done_by = name.name

@@ -39,7 +39,7 @@ fn names_token(value: &Value, [accessor, name, _]: &SenderToken) -> bool {
     value.fits_sender(if name.is_empty() { accessor } else { name }, Some(accessor))
 }
 
-/// Something that a ledger has had, and that a filter can name.
+/// Something that a ledger has, and that a filter can name.
 pub(crate) enum StoredName {
     /// A job, or only a namespace.
     Job(JobFact<'static>),
@@ -47,7 +47,7 @@ pub(crate) enum StoredName {
         id: String,
         name: String,
     },
-    /// Only a token has an accessor.
+    /// A token, or another sender such as a workload, whose accessor is empty.
     Sender(TokenOwner),
 }
 

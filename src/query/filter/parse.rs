@@ -69,7 +69,7 @@ fn condition(given: &str, types: &MessageTypes) -> Result<(Key, bool, Vec<Value>
         let hint = if hint.is_empty() { format!("; there are {}", names.join(", ")) } else { hint };
         return Err(format!("there is no key `{name}`{hint}"));
     };
-    // A name can begin with `=`. If `==` was a typo, `Filter::check` finds no such name, and suggests the right one.
+    // A name can begin with `=`. If `==` was a typo, `Filter::check` finds no such name, and refuses it.
     let is_checked_name = !negated && matches!(key, Key::Parent | Key::Job | Key::By);
     if value.starts_with('=') && !is_checked_name {
         let sign = if negated { "!=" } else { "=" };

@@ -24,7 +24,7 @@ fn check(trial: &mut Trial<'_>) {
         for key in KEYS {
             let values: BTreeSet<_> =
                 whole.rows.values.iter().flat_map(|row| reader.shown(listing, key, row)).collect();
-            // A filter takes a star for a wildcard, and refuses a second equals sign as a typo.
+            // A filter takes a star for a wildcard, and refuses `!==` as a typo.
             let literal = values.into_iter().filter(|value| !value.contains('*') && !value.starts_with('='));
             conditions.extend(trial.one(literal).map(|value| (key, value)));
         }

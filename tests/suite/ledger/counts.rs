@@ -16,7 +16,7 @@ use crate::support::transcript::snapshot;
 const ETL: &str = "reports/status-behind-a-negative-count/raft.tar.xz";
 const REAL: &str = "oracles/real-2.0.5/s1";
 
-fn ledger_of(log: &[&str]) -> (TempDir, String) {
+pub fn ledger_of(log: &[&str]) -> (TempDir, String) {
     let dir = tempdir().unwrap();
     let db = dir.path().join("ledger.db").display().to_string();
     run_to(0, &[&["audit", "--exit-zero", "--db", &db], log].concat());
@@ -119,25 +119,6 @@ fn a_typo_or_a_key_that_a_ledger_lacks_gives_no_all_clear() {
     }
     refusals.push(refusal(&["audit", "--namespace", "shop", &db]));
     snapshot!(joined(refusals));
-}
-
-#[test]
-fn a_filter_names_the_same_things_in_a_ledger_as_in_its_log() {
-    let log = fixture(REAL);
-    let (dir, db) = ledger_of(&[&log]);
-    let report = dir.path().join("report.html").display().to_string();
-    for command in [&["doctor"][..], &["history"], &["why", "prod/etl"], &["report", "-o", &report], &[]] {
-        for typo in ["job=etk", "parent=etk", "namespace=prdo", "node=nowhere", "node=", "by=nobody", "index=9999"] {
-            let refusal = run_to(2, &[command, &["--filter", typo, &db]].concat()).stderr;
-            assert!(refusal.contains(&format!("--filter {typo}: not found")), "{command:?}: {refusal}");
-        }
-    }
-    let child = "job=nightly_rollup/periodic-1796047530";
-    for filter in ["job=etl@prod", child, "parent=render_report", "namespace=prod", "node=Client1", "by=23c7f4f3"] {
-        assert_ne!(run_to(0, &["history", "--format=ndjson", "--filter", filter, &db]).stdout, "", "{filter}");
-    }
-    // A ledger lacks most allocations, so it cannot tell whether an ID is a typo.
-    run_to(0, &["history", "--filter", "alloc=ffffffff", &db]);
 }
 
 #[test]

@@ -7,6 +7,7 @@ mod damage;
 mod disagreement;
 mod export;
 pub mod file;
+mod filters;
 mod growth;
 #[cfg(unix)]
 mod killed;

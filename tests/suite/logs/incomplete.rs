@@ -1,6 +1,6 @@
 //! `logs` shows what an incomplete log proves, and says what it cannot know.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use tempfile::TempDir;
@@ -9,7 +9,7 @@ use tempfile::TempDir;
 use crate::follow::program::Following;
 use crate::follow::recordings::Playback;
 use crate::follow::server;
-use crate::support::commands::{Output, run_to};
+use crate::support::commands::{Output, fixture, run_to};
 use crate::support::printed::columns;
 use crate::support::synth::history::{Entry, LogType};
 use crate::support::synth::server::{Backend, StandInServer};
@@ -126,6 +126,18 @@ fn a_carved_entry_gets_its_job_from_the_log() {
     server.append(&[Entry { term: 3, kind: LogType::Noop, data: Vec::new(), ..*overwritten }]);
     let listed = logs(0, "--salvage --since 24 --filter parent=etl", folder.path());
     assert_eq!(rows(&listed.stdout), ["24 AllocClientUpdate etl/dispatch-1798805509-fa033a50"]);
+}
+
+#[test]
+fn salvage_looks_up_the_names_in_a_filter() {
+    let log = PathBuf::from(fixture("oracles/real-2.0.5/s1"));
+    let first_rows = |options: &str| logs(0, &format!("{options} --limit 3"), &log).stdout;
+    for filter in ["by=Bootstrap*", "node=client1"] {
+        let listed = first_rows(&format!("--filter {filter}"));
+        assert_eq!(rows(&first_rows(&format!("--salvage --filter {filter}"))), rows(&listed));
+        assert_eq!(rows(&listed).len(), 3);
+    }
+    assert!(logs(2, "--salvage --filter job==etl", &log).stderr.contains("did you mean `etl`?"));
 }
 
 #[test]

@@ -37,6 +37,17 @@ pub fn unless_in_gap(error: CommandError, span: &LedgerSpan, flags: &ReplayFlags
     if flags.allow_incomplete { error } else { CommandError::out_of_evidence(error.to_string()) }
 }
 
+/// Refuses a filter that names something which the ledger lacks.
+pub fn check_filter(
+    ledger: &LedgerFile,
+    selection: &Selection,
+    flags: &ReplayFlags,
+    reporter: &Reporter,
+) -> Result<(), CommandError> {
+    let Err(error) = ledger.check_filter(&selection.filter) else { return Ok(()) };
+    Err(unless_in_gap(error.into(), &ledger.event_span(&Range::default(), ())?, flags, reporter))
+}
+
 /// Returns the range as it is, or with `--committed-only` ends it at the last entry that is proven to be committed.
 pub fn committed(
     ledger: &LedgerFile,

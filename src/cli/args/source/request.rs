@@ -9,7 +9,7 @@ use raftscope::run::input::{self, Input};
 
 use super::flags::ReplayFlags;
 use super::live::{self, GateOptions, LiveAnswer, LiveFlag, LiveNeed};
-use super::{EvidenceSource, SourceKind, pipe};
+use super::{EvidenceSource, SourceKind, ledger, pipe};
 use crate::cli::args::invocation::Invocation;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
@@ -54,8 +54,9 @@ impl<'r> SourceRequest<'r> {
         let operands = self.form.split(self.invocation.command.name, self.operands)?;
         selection.name = operands.name;
         let source = EvidenceSource::at_paths(self.invocation, self.flags, operands.paths, reporter)?;
-        if let Some(ledger) = source.ledger() {
-            selection.look_up_in_ledger(ledger)?;
+        if let Some(file) = source.ledger() {
+            ledger::check_filter(file, selection, self.flags, reporter)?;
+            selection.look_up_in_ledger(file)?;
         }
         Ok(source)
     }

@@ -18,12 +18,13 @@ use crate::cli::output::terminal::Reporter;
 pub(super) fn print(command: &LogsCommand, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, CommandError> {
     let (evidence, carver) = source.open_to_carve(reporter)?;
     let (live, carved) = ranges(command, &evidence, reporter)?;
+    let filter = &command.selection.filter;
+    let checked_names = filter.check(&evidence);
     let mut listed = ListedLog::new(command, evidence, reporter)?;
     let evidence = listed.evidence.clone();
     let log = &*evidence.log;
     let last = log.bounds().map_or(Index(u64::MAX), |(_, last)| last);
     let mut pass = Pass::new(command, last, command.output.rows(columns::WITH_CARVED), reporter);
-    let filter = &command.selection.filter;
     if let Some((from, to)) = live {
         let (from, to) = filter.index_bounds(from, to);
         listed.list(&mut pass, from, to)?;
@@ -38,6 +39,10 @@ pub(super) fn print(command: &LogsCommand, source: &EvidenceSource, reporter: &R
         }
         (None, _) => reporter.note(NOTHING_TO_CARVE),
         (Some(_), None) => {}
+    }
+    // A name that the log lacks can be in a carved or a damaged entry, and is then no typo.
+    if pass.printed == 0 && !pass.is_damaged {
+        checked_names?;
     }
     pass.end()
 }

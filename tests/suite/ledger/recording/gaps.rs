@@ -34,6 +34,7 @@ fn only_answers_that_touch_a_gap_exit_with_3() {
         (3, "history --since 00:36:40 --until 00:36:45"),
         (3, "history --since 00:36:45"),
         (3, "history made-and-purged-in-the-gap"),
+        (3, "history --filter job=made-and-purged-in-the-gap"),
         (3, "spec job1 --until 900"),
         (0, "history --until 765"),
         (0, "history --since 943"),
