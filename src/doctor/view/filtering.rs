@@ -3,11 +3,12 @@
 use super::report::DoctorReport;
 use crate::cluster::acts::Subject;
 use crate::cluster::acts::object::ObjectKind;
+use crate::cluster::acts::senders::TokenOwner;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::types::terms::ProblemObject;
 use crate::evidence::EvidenceError;
-use crate::query::filter::{EntryType, Facts, Filter, JobFact, carried};
+use crate::query::filter::{EntryType, Facts, Filter, JobFact, StoredName, carried};
 use crate::replay::Replay;
 use crate::types::{JobKey, Term};
 
@@ -30,6 +31,24 @@ impl DoctorReport {
             }
         }
         Ok(())
+    }
+}
+
+impl Problem {
+    /// Returns the jobs, the nodes and the sender by which a filter can select the problem in a ledger.
+    pub(crate) fn names(&self) -> Result<Vec<StoredName>, EvidenceError> {
+        let Facts { jobs, nodes, .. } = facts(self, None)?;
+        let jobs = jobs.into_iter().map(|JobFact { namespace, job, parent, .. }| {
+            let [namespace, job, parent] = [namespace, job, parent].map(|text| Some(text?.into_owned().into()));
+            StoredName::Job(JobFact { namespace, job, parent, status: None })
+        });
+        let node_name = if self.object_kind == ProblemObject::Node { &*self.object } else { "" };
+        let nodes = nodes.into_iter().map(|id| StoredName::Node { id: id.into_owned(), name: node_name.to_owned() });
+        let sender = self.cause.as_ref().and_then(|cause| {
+            let owner = TokenOwner { name: cause.by.clone()?, accessor: cause.accessor.clone().unwrap_or_default() };
+            Some(StoredName::Sender(owner))
+        });
+        Ok(jobs.chain(nodes).chain(sender).collect())
     }
 }
 

@@ -6,9 +6,9 @@ use crate::cluster::acts::{Act, Action, ClusterAction, Stamp, Subject};
 use crate::cluster::words::Event;
 use crate::error::Error;
 use crate::fsm::id::Id;
-use crate::ledger::store::name_lists::NameList;
+use crate::ledger::store::name_lists;
 use crate::ledger::{LedgerError, store};
-use crate::query::filter::Filter;
+use crate::query::filter::{Filter, StoredName};
 use crate::query::history::search::Search;
 use crate::query::history::subject::JobLookup;
 use crate::types::JobKey;
@@ -68,13 +68,37 @@ impl LedgerFile {
         Ok(())
     }
 
-    /// Refuses a filter whose job, namespace, node, sender, index or term is nowhere in the ledger. A typo must not look
-    /// like a clean result.
+    /// Refuses a filter whose index or term is higher than all of the ledger's.
     #[doc(hidden)]
-    pub fn check_filter(&self, filter: &Filter) -> Result<(), Error> {
+    pub fn check_numbers_of(&self, filter: &Filter) -> Result<(), Error> {
         let (index, term) = self.last_position()?;
-        let lists = NameList::ALL.into_iter().map(|list| Ok(self.query(|conn| list.read(conn))?));
-        filter.check_stored(index, term, lists)
+        // The last entry is the highest, unless the cluster was rebuilt. Only a scan of all entries shows that.
+        filter.check_numbers(index, term).or_else(|_| {
+            let (highest_index, highest_term) = self.query(store::states::highest_position)?;
+            filter.check_numbers(index.max(highest_index), term.max(highest_term))
+        })
+    }
+
+    /// Refuses a filter whose job, namespace, node or sender is nowhere in the ledger. A typo must not look like a
+    /// clean result.
+    #[doc(hidden)]
+    pub fn check_names_of(&self, filter: &Filter) -> Result<(), Error> {
+        // The first list is small and has most names, so the others are seldom read.
+        filter.check_stored(&[
+            &|| Ok(self.query(name_lists::listed)?),
+            &|| Ok(self.query(name_lists::counted)?),
+            &|| self.names_in_problems(),
+            &|| Ok(self.query(name_lists::in_events)?),
+        ])
+    }
+
+    /// After the retention, an open problem can be the only row that has a name.
+    fn names_in_problems(&self) -> Result<Vec<StoredName>, Error> {
+        let mut names = Vec::new();
+        for problem in self.problems(self.last)? {
+            names.extend(problem.names()?);
+        }
+        Ok(names)
     }
 
     /// Returns each node under each of its names.

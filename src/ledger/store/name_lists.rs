@@ -6,72 +6,48 @@ use super::sql::{CachedQueries, ReadColumns};
 use crate::cluster::acts::senders::TokenOwner;
 use crate::query::filter::{JobFact, StoredName};
 
-/// The tables from which a list comes.
-#[derive(Clone, Copy)]
-pub(crate) enum NameList {
-    Names,
-    Counts,
-    Problems,
-    Events,
+/// Returns the names in the small tables `name` and `token`. Every cluster also has the namespace `default`.
+pub(crate) fn listed(conn: &Connection) -> Result<Vec<StoredName>> {
+    let sql = "SELECT object_kind, namespace, object, nullif(name, '') FROM name
+                WHERE object_kind IN ('job', 'node', 'token')
+               UNION SELECT 'job', object, NULL, NULL FROM name WHERE object_kind = 'namespace'
+               UNION SELECT 'job', 'default', NULL, NULL
+               UNION SELECT 'token', NULL, accessor, name FROM token";
+    select(conn, sql)
 }
 
-impl NameList {
-    /// The first list is small, and has most names. Each of the others takes a scan of tables that can be large.
-    pub const ALL: [Self; 4] = [Self::Names, Self::Counts, Self::Problems, Self::Events];
+/// Returns every job that has a status or a count. This reads all rows of both tables.
+pub(crate) fn counted(conn: &Connection) -> Result<Vec<StoredName>> {
+    let sql = "SELECT 'job', namespace, job, parent FROM job_row
+               UNION SELECT 'job', namespace, parent, parent FROM count_row WHERE pending OR running OR dead";
+    select(conn, sql)
+}
 
-    /// The query selects the kind, the namespace, the ID, and a job's parent or the name of a node or sender.
-    fn sql(self) -> &'static str {
-        match self {
-            // Every cluster has the namespace `default`, even if no entry mentions it.
-            Self::Names => {
-                "SELECT object_kind, namespace, object, nullif(name, '') FROM name
-                  WHERE object_kind IN ('job', 'node', 'token')
-                 UNION SELECT 'job', object, NULL, NULL FROM name WHERE object_kind = 'namespace'
-                 UNION SELECT 'job', 'default', NULL, NULL
-                 UNION SELECT 'token', NULL, accessor, name FROM token"
-            }
-            Self::Counts => {
-                "SELECT 'job', namespace, job, parent FROM job_row
-                 UNION SELECT 'job', namespace, parent, parent FROM count_row WHERE pending OR running OR dead"
-            }
-            // An open problem can outlast all other rows of its job.
-            Self::Problems => {
-                "SELECT 'job', namespace, iif(json ->> 'object_kind' = 'job', object, NULL), NULL FROM problem
-                 UNION SELECT 'job', problem.namespace, child.value, problem.object
-                         FROM problem, json_each(problem.json, '$.evidence.jobs') AS child
-                 UNION SELECT 'node', NULL, node.value,
-                              iif(problem.json ->> 'object_kind' = 'node', problem.object, NULL)
-                         FROM problem, json_each(problem.json, '$.evidence.nodes') AS node
-                 UNION SELECT 'token', NULL, json ->> '$.cause.accessor', cause_by FROM problem
-                        WHERE cause_by NOT NULL"
-            }
-            Self::Events => {
-                "WITH act AS NOT MATERIALIZED (
-                     SELECT namespace, job, object_kind, object, accessor, done_by FROM event
-                     UNION ALL SELECT namespace, job, object_kind, object, accessor, done_by FROM undone_event)
-                 SELECT 'job', namespace, job, NULL FROM act
-                 UNION SELECT object_kind, namespace, object, NULL FROM act WHERE object_kind IN ('job', 'node')
-                 UNION SELECT 'token', NULL, accessor, done_by FROM act WHERE done_by NOT NULL"
-            }
-        }
-    }
+/// Returns the names in all events, including the undone ones. This reads all their rows.
+pub(crate) fn in_events(conn: &Connection) -> Result<Vec<StoredName>> {
+    let sql = "WITH act AS NOT MATERIALIZED (
+                   SELECT namespace, job, object_kind, object, accessor, done_by FROM event
+                   UNION ALL SELECT namespace, job, object_kind, object, accessor, done_by FROM undone_event)
+               SELECT 'job', namespace, job, NULL FROM act
+               UNION SELECT object_kind, namespace, object, NULL FROM act WHERE object_kind IN ('job', 'node')
+               UNION SELECT 'token', NULL, accessor, done_by FROM act WHERE done_by NOT NULL";
+    select(conn, sql)
+}
 
-    pub fn read(self, conn: &Connection) -> Result<Vec<StoredName>> {
-        conn.rows(self.sql(), [], |row| {
-            let (namespace, id, name): (Option<String>, Option<String>, Option<String>) =
-                (row.get(1)?, row.get(2)?, row.get(3)?);
-            Ok(match row.text_at(0)? {
-                "node" => StoredName::Node { id: id.unwrap_or_default(), name: name.unwrap_or_default() },
-                "token" => {
-                    StoredName::Sender(TokenOwner { accessor: id.unwrap_or_default(), name: name.unwrap_or_default() })
-                }
-                _ => StoredName::Job(JobFact {
-                    namespace: namespace.map(Into::into),
-                    job: id.map(Into::into),
-                    parent: name.map(Into::into),
-                    status: None,
-                }),
-            })
+/// Each query selects the kind, the namespace, the ID, and a job's parent or the name of a node or sender.
+fn select(conn: &Connection, sql: &str) -> Result<Vec<StoredName>> {
+    conn.rows(sql, [], |row| {
+        let text = |column: usize| row.get::<_, Option<String>>(column);
+        let [namespace, id, name] = [text(1)?, text(2)?, text(3)?];
+        Ok(match row.text_at(0)? {
+            "node" => StoredName::Node { id: id.unwrap_or_default(), name: name.unwrap_or_default() },
+            "token" => {
+                StoredName::Sender(TokenOwner { accessor: id.unwrap_or_default(), name: name.unwrap_or_default() })
+            }
+            _ => {
+                let [namespace, job, parent] = [namespace, id, name].map(|text| text.map(Into::into));
+                StoredName::Job(JobFact { namespace, job, parent, status: None })
+            }
         })
-    }
+    })
 }

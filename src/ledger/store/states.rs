@@ -17,7 +17,7 @@ use super::snapshot::{
 use super::sql::{CachedQueries, ReadColumns, values};
 use crate::ledger::{CountGap, LedgerGap, RangeCoverage};
 use crate::query::history::why::UNKNOWN_OUTCOME;
-use crate::types::{Index, Term};
+use crate::types::{Index, Position, Term};
 
 /// This condition holds for the rows of `entry` that a run has replayed.
 pub(super) const IS_REPLAYED: ReplayedCondition = ReplayedCondition;
@@ -41,6 +41,13 @@ pub(crate) fn last_index(conn: &Connection) -> Result<Option<Index>> {
 pub(crate) fn term_at(conn: &Connection, at: Index) -> Result<Term> {
     let sql = "SELECT term FROM entry WHERE idx = ?1 UNION ALL SELECT term FROM snapshot WHERE idx = ?1";
     Ok(conn.first_row(sql, values![at], |row| row.term_at(0))?.unwrap_or_default())
+}
+
+/// Returns the highest index and the highest term among all entries, including the undone ones.
+pub(crate) fn highest_position(conn: &Connection) -> Result<Position> {
+    let sql = "SELECT coalesce(max(idx), 0), coalesce(max(term), 0)
+                 FROM (SELECT idx, term FROM entry UNION ALL SELECT idx, term FROM undone_entry)";
+    Ok(conn.first_row(sql, [], |row| Ok((row.index_at(0)?, row.term_at(1)?)))?.unwrap_or_default())
 }
 
 pub(crate) fn is_replayed(conn: &Connection, entry: Index) -> Result<bool> {

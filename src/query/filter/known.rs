@@ -151,21 +151,16 @@ impl Filter {
         self.check_names(evidence)
     }
 
-    /// Does what [`Filter::check`] does, for a ledger that ends at this entry. It takes lists of the ledger's names
-    /// only until it has found every value.
-    pub(crate) fn check_stored(
-        &self,
-        index: Index,
-        term: Term,
-        mut lists: impl Iterator<Item = Result<Vec<StoredName>, Error>>,
-    ) -> Result<(), Error> {
-        self.check_numbers(index, term)?;
+    /// Refuses a name that is in none of these lists of a ledger. It reads them only until it has found every name.
+    pub(crate) fn check_stored(&self, lists: &[&dyn Fn() -> Result<Vec<StoredName>, Error>]) -> Result<(), Error> {
         let mut unseen = self.unseen();
         // A ledger lacks most allocations, evaluations and deployments, so an unknown ID need not be a typo.
         unseen.retain(|unseen| !matches!(unseen.condition.key, Key::Alloc | Key::Eval | Key::Deployment));
-        while !unseen.is_empty()
-            && let Some(names) = lists.next().transpose()?
-        {
+        for read_list in lists {
+            if unseen.is_empty() {
+                break;
+            }
+            let names = read_list()?;
             unseen.retain_mut(|unseen| names.iter().all(|name| unseen.is_other_than(name)));
         }
         match unseen.first() {
@@ -291,7 +286,7 @@ impl Filter {
     }
 
     /// Refuses a single index or term after the end of the evidence. A range may reach beyond it.
-    fn check_numbers(&self, index: Index, term: Term) -> Result<(), Error> {
+    pub(crate) fn check_numbers(&self, index: Index, term: Term) -> Result<(), Error> {
         for condition in self.conditions.iter().filter(|condition| !condition.negated) {
             let last = if condition.key == Key::Term { term.0 } else { index.0 };
             if let [Value::Numbers(from, to)] = condition.values[..]

@@ -40,3 +40,19 @@ fn the_retention_leaves_the_names_of_open_problems_and_of_namespaces() {
     assert_eq!(run_to(0, &["doctor", "--format=ndjson", "--filter", child, &db]).ndjson().len(), 1);
     run_to(0, &["history", "namespace:prod", &db]);
 }
+
+#[test]
+#[ignore = "slow"]
+fn an_expired_job_still_selects_the_service_that_it_has_left_behind() {
+    let (_dir, db) = ledger_of(&["--until", "1000", "--retention", "1s", &fixture("incidents/night-2/server.tar.gz")]);
+    assert!(run_to(1, &["doctor", "--filter", "job=banner", &db]).stdout.contains("banner-http"));
+}
+
+#[test]
+fn an_undone_act_can_come_after_the_last_entry() {
+    let (_dir, db) = ledger_of(&[&fixture("servers/disasters/one-server-old.tar.xz")]);
+    let rebuilt = fixture("servers/disasters/one-server-new.tar.xz");
+    run_to(0, &["audit", "--exit-zero", "--until", "50", "--db", &db, &rebuilt]);
+    assert!(run_to(0, &["history", "--filter", "index=51", &db]).stdout.contains("variable lost/b created"));
+    run_to(2, &["history", "--filter", "index=52", &db]);
+}

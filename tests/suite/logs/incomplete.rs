@@ -137,7 +137,7 @@ fn salvage_looks_up_the_names_in_a_filter() {
         assert_eq!(rows(&first_rows(&format!("--salvage --filter {filter}"))), rows(&listed));
         assert_eq!(rows(&listed).len(), 3);
     }
-    assert!(logs(2, "--salvage --filter job==etl", &log).stderr.contains("did you mean `etl`?"));
+    assert!(logs(0, "--salvage --filter job==etl", &log).stderr.contains("did you mean `etl`?"));
 }
 
 #[test]

@@ -44,8 +44,9 @@ pub fn check_filter(
     flags: &ReplayFlags,
     reporter: &Reporter,
 ) -> Result<(), CommandError> {
-    let Err(error) = ledger.check_filter(&selection.filter) else { return Ok(()) };
-    Err(unless_in_gap(error.into(), &ledger.event_span(&Range::default(), ())?, flags, reporter))
+    ledger.check_numbers_of(&selection.filter)?;
+    let Err(error) = ledger.check_names_of(&selection.filter) else { return Ok(()) };
+    Err(unless_in_gap(error.into(), &ledger.event_span(&selection.range, ())?, flags, reporter))
 }
 
 /// Returns the range as it is, or with `--committed-only` ends it at the last entry that is proven to be committed.

@@ -2,6 +2,7 @@
 
 use std::ops::ControlFlow;
 
+use raftscope::error::Error;
 use raftscope::evidence::salvage::Carver;
 use raftscope::evidence::{self, Evidence, Log};
 use raftscope::run::input::{NOTHING_TO_CARVE, OVERTAKEN};
@@ -19,7 +20,10 @@ pub(super) fn print(command: &LogsCommand, source: &EvidenceSource, reporter: &R
     let (evidence, carver) = source.open_to_carve(reporter)?;
     let (live, carved) = ranges(command, &evidence, reporter)?;
     let filter = &command.selection.filter;
-    let checked_names = filter.check(&evidence);
+    // The listing itself reports any damage that stops the check.
+    if let Err(Error::Usage(unknown)) = filter.check(&evidence) {
+        reporter.warn(format!("only a carved entry can match a value that the log lacks: {unknown}"));
+    }
     let mut listed = ListedLog::new(command, evidence, reporter)?;
     let evidence = listed.evidence.clone();
     let log = &*evidence.log;
@@ -39,10 +43,6 @@ pub(super) fn print(command: &LogsCommand, source: &EvidenceSource, reporter: &R
         }
         (None, _) => reporter.note(NOTHING_TO_CARVE),
         (Some(_), None) => {}
-    }
-    // A name that the log lacks can be in a carved or a damaged entry, and is then no typo.
-    if pass.printed == 0 && !pass.is_damaged {
-        checked_names?;
     }
     pass.end()
 }
