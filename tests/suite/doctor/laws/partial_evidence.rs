@@ -112,9 +112,10 @@ fn figures(problem: &Value) -> BTreeSet<i64> {
     words.filter_map(|word| word.parse().ok()).collect()
 }
 
-/// Returns true for a system job that fits no node, although no evaluation has failed. A namespace's token cannot see that.
+/// Returns true for an allocation on a node that its job excludes, and for a system job that fits no node although no
+/// evaluation has failed. A namespace's token cannot see either.
 fn is_shown_only_by_nodes(problem: &Value) -> bool {
-    problem["placement"][0]["scheduler"].as_array().is_some_and(Vec::is_empty)
+    problem["check"] == "misplaced" || problem["placement"][0]["scheduler"].as_array().is_some_and(Vec::is_empty)
 }
 
 fn chosen_backups() -> Vec<PathBuf> {
@@ -305,10 +306,11 @@ fn withheld_tables_and_namespaces_add_no_claim() {
             for_tokens += trial.compare(&withheld, tally);
         }
     });
-    println!("of {all} problems of jobs, {in_prints} remain in prints, and {for_tokens} with read tokens");
+    println!("of {all} problems of jobs, {in_prints} remain in prints");
+    println!("of {visible_without_nodes} that need no nodes, {for_tokens} remain with read tokens");
     if Effort::of_run() != Effort::Sample {
         assert!(
-            100 * in_prints >= 98 * all && 100 * for_tokens >= 92 * visible_without_nodes,
+            100 * in_prints >= 98 * all && 1000 * for_tokens >= 935 * visible_without_nodes,
             "too few problems remain"
         );
         assert!(20 * doubted <= backups, "{doubted} of {backups} whole prints seem to be filtered");
