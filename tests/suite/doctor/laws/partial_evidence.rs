@@ -20,6 +20,7 @@ const PROOF: Rule = Rule { text: "the backup proves a proven cause", minimum: 20
 const REPAIR: Rule = Rule { text: "the backup has the same repair", minimum: 50 };
 const FIGURE: Rule = Rule { text: "the backup has every figure", minimum: 1000 };
 const ALL_CLEAR: Rule = Rule { text: "the backup confirms an all-clear", minimum: 200 };
+const REMAINS: Rule = Rule { text: "a problem remains unless its own table is lacking", minimum: 800 };
 
 /// The tables that `nomad operator snapshot state` prints.
 const OF_PRINT: &[&str] = &[
@@ -79,12 +80,6 @@ impl Reply {
         self.list("problems").iter().filter(|problem| problem["object_kind"] == "job")
     }
 
-    /// Returns the problems of jobs that Nomad's print can show. It lacks the scheduler's configuration, and so cannot
-    /// show that the scheduler is paused.
-    fn visible_in_print(&self) -> impl Iterator<Item = &Value> {
-        self.of_jobs().filter(|problem| problem["check"] != "waiting_for_scheduler")
-    }
-
     fn like<'r>(&'r self, problem: &'r Value) -> impl Iterator<Item = &'r Value> {
         let has_object =
             move |other: &&Value| ["object_kind", "namespace", "object"].iter().all(|key| other[key] == problem[key]);
@@ -110,12 +105,6 @@ fn figures(problem: &Value) -> BTreeSet<i64> {
     let texts = groups.flat_map(|group| group["scheduler"].as_array().unwrap()).chain([&problem["text"]]);
     let words = texts.flat_map(|text| text.as_str().unwrap().split([' ', ',', ';', ':', '(', ')']).skip(1));
     words.filter_map(|word| word.parse().ok()).collect()
-}
-
-/// Returns true for an allocation on a node that its job excludes, and for a system job that fits no node although no
-/// evaluation has failed. A namespace's token cannot see either.
-fn is_shown_only_by_nodes(problem: &Value) -> bool {
-    problem["check"] == "misplaced" || problem["placement"][0]["scheduler"].as_array().is_some_and(Vec::is_empty)
 }
 
 fn chosen_backups() -> Vec<PathBuf> {
@@ -199,8 +188,8 @@ impl<'t> Trial<'t> {
         true
     }
 
-    /// Returns how many remain of the problems that a print can show.
-    fn compare(&self, withheld: &Withheld, tally: &mut Tally) -> usize {
+    /// Returns the doctor's answer for the rest of the print.
+    fn compare(&self, withheld: &Withheld, tally: &mut Tally) -> Reply {
         fs::write(self.file, self.print.without(withheld)).unwrap();
         let context = format!("{} {withheld}", self.backup.display());
         let less = Reply::of(&["doctor"], self.file);
@@ -224,8 +213,36 @@ impl<'t> Trial<'t> {
         {
             self.compare_audit(&context, tally);
         }
-        let remains = |problem: &&Value| less.like(problem).any(|own| has_symptom(problem, &own["check"]));
-        self.doctor.visible_in_print().filter(remains).count()
+        less
+    }
+
+    /// Compares what Nomad's print or a read token shows, which must also keep the problems of its namespaces.
+    fn compare_usual(&self, withheld: &Withheld, seems_filtered: bool, tally: &mut Tally) {
+        let less = self.compare(withheld, tally);
+        let is_lacking = |table: &str| withheld.tables.contains(table) || (seems_filtered && table == "Evals");
+        for problem in self.doctor.of_jobs() {
+            if withheld.namespaces.iter().any(|one| problem["namespace"] == *one) {
+                continue;
+            }
+            let remains = less.like(problem).any(|own| has_symptom(problem, &own["check"]));
+            let is_hidden = self.table_that_shows(problem).is_some_and(is_lacking);
+            tally.check(REMAINS, remains || is_hidden, || {
+                format!("{} {withheld}: {}", self.backup.display(), problem["text"])
+            });
+        }
+    }
+
+    /// Returns the table that a problem needs beside the rows of its job.
+    fn table_that_shows(&self, problem: &Value) -> Option<&'static str> {
+        match problem["check"].as_str()? {
+            "wrong_count" => None,
+            "waiting_for_scheduler" => Some("SchedulerConfig"),
+            "launches_blocked" => Some("PeriodicLaunches"),
+            "misplaced" => Some("Nodes"),
+            _ if self.print.runs_on_every_node(&problem["namespace"], &problem["object"]) => Some("Nodes"),
+            "too_few_running" => Some("Evals"),
+            _ => None,
+        }
     }
 
     fn compare_problem(&self, problem: &Value, context: &str, tally: &mut Tally) {
@@ -283,36 +300,24 @@ impl<'t> Trial<'t> {
 fn withheld_tables_and_namespaces_add_no_claim() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("state.json");
-    let mut all = 0;
-    let mut in_prints = 0;
-    let mut for_tokens = 0;
     let mut backups = 0;
     let mut doubted = 0;
-    let mut visible_without_nodes = 0;
-    try_law(&[SAME, PROBLEM, PROOF, REPAIR, FIGURE, ALL_CLEAR], &chosen_backups(), |backup, tally| {
+    try_law(&[SAME, PROBLEM, PROOF, REPAIR, FIGURE, ALL_CLEAR, REMAINS], &chosen_backups(), |backup, tally| {
         let Some(trial) = Trial::of(backup, &file) else { return };
         backups += 1;
-        doubted += usize::from(!trial.compare_whole(tally));
+        let seems_filtered = !trial.compare_whole(tally);
+        doubted += usize::from(seems_filtered);
         for withheld in trial.variants() {
             trial.compare(&withheld, tally);
         }
-        all += trial.doctor.visible_in_print().count();
-        visible_without_nodes +=
-            trial.doctor.visible_in_print().filter(|problem| !is_shown_only_by_nodes(problem)).count();
-        in_prints += trial.compare(&Withheld::all_but(OF_PRINT), tally);
+        trial.compare_usual(&Withheld::all_but(OF_PRINT), seems_filtered, tally);
         for own in trial.print.namespaces() {
             let namespaces = trial.print.namespaces().into_iter().chain(["other".to_owned()]).filter(|one| *one != own);
             let withheld = Withheld { namespaces: namespaces.collect(), ..Withheld::all_but(OF_READ_TOKEN) };
-            for_tokens += trial.compare(&withheld, tally);
+            trial.compare_usual(&withheld, seems_filtered, tally);
         }
     });
-    println!("of {all} problems of jobs, {in_prints} remain in prints");
-    println!("of {visible_without_nodes} that need no nodes, {for_tokens} remain with read tokens");
     if Effort::of_run() != Effort::Sample {
-        assert!(
-            100 * in_prints >= 98 * all && 1000 * for_tokens >= 935 * visible_without_nodes,
-            "too few problems remain"
-        );
         assert!(20 * doubted <= backups, "{doubted} of {backups} whole prints seem to be filtered");
     }
 }

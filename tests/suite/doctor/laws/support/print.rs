@@ -53,6 +53,12 @@ impl PrintedBackup {
         self.rows("Jobs").iter().filter_map(namespace_of).map(str::to_owned).collect()
     }
 
+    /// Returns true for a system or sysbatch job.
+    pub fn runs_on_every_node(&self, namespace: &Value, id: &Value) -> bool {
+        let job = self.rows("Jobs").iter().find(|job| job["Namespace"] == *namespace && job["ID"] == *id);
+        job.is_some_and(|job| job["Type"] == "system" || job["Type"] == "sysbatch")
+    }
+
     pub fn without(&self, withheld: &Withheld) -> Vec<u8> {
         let covered: Vec<_> = self.namespaces().into_iter().filter(|one| !withheld.namespaces.contains(one)).collect();
         let is_kept = |row: &&Value| namespace_of(row).is_none_or(|one| !withheld.namespaces.contains(one));
